@@ -1,6 +1,13 @@
 package group
 
-import "testing"
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
 
 // This file tests the undos that depend on the revisions that each member has.
 
@@ -99,4 +106,18 @@ func TestUndo_SkipsMemberThatMissedPreviousRelease(t *testing.T) {
 		w.expect(t, webKey, "3 2 2", imageField)
 		w.expectBehind(t, "Outdated - -")
 	})
+}
+
+func TestUndo_CommandNamesMemberWithoutWorkload(t *testing.T) {
+	for name, undo := range map[string]command{"the previous release": undoWeb(), "a revision number": undoWebTo(1)} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.release(t, "1", "2")
+			w.addMember()
+
+			outcome, err := w.groups().Run(t.Context(), "shops", undo.op(), call.Options{IsMutation: true}, io.Discard)
+			must.NoError(t, err)
+			expectText(t, strings.Join(outcome.GetWarnings(), "\n"), "shop-03: neither the latest nor the previous")
+			w.expect(t, webKey, "1 1 1 -", imageField)
+		})
+	}
 }

@@ -193,20 +193,30 @@ func (c *coordinator) readWorkload(ctx context.Context, account string) (live hi
 	return live
 }
 
-// describeUndo explains an undo that leaves out members.
+// describeUndo returns the first progress line of an undo, or the warnings of an undo that succeeds without members.
 func (c *coordinator) describeUndo(p history.UndoPlan, returnedCount int) (notes []string) {
 	prefix := "group " + c.Spec.Name + ": "
-	switch {
-	case returnedCount > 0:
-		notes = append(notes, fmt.Sprintf("%sreturning %d of %d clusters to the pod template of %s", prefix,
-			returnedCount, len(c.Members), p.Target))
-	case len(p.Steps) == 0 && p.Problem.ReasonCode == "":
-		notes = append(notes, fmt.Sprintf("%snothing was rolled back, because no cluster runs a release of %s that is "+
-			"newer than %s. To go further back, increase the number of revisions", prefix, c.undo.workload, p.Target))
+	if returnedCount > 0 {
+		return []string{fmt.Sprintf("%sreturning %d of %d clusters to the pod template of %s", prefix, returnedCount,
+			len(c.Members), p.Target)}
 	}
-	if len(p.Others) > 0 {
-		notes = append(notes, fmt.Sprintf(`%s%s: neither the latest nor the previous release runs there, so the undo `+
-			`changes nothing; see "fairlead group drift"`, prefix, rollout.FormatNames(p.Others)))
+	if len(p.Steps) > 0 || p.Problem.ReasonCode != "" {
+		return nil // The error explains the result.
+	}
+
+	notes = append(notes, fmt.Sprintf("%snothing was rolled back, because no cluster runs a release of %s that is "+
+		"newer than %s. To go further back, increase the number of revisions", prefix, c.undo.workload, p.Target))
+	for _, warning := range c.undo.warnings() {
+		notes = append(notes, prefix+warning)
 	}
 	return notes
+}
+
+// warnings names the members that run neither the target nor a withdrawn release. u may be nil.
+func (u *undoRequest) warnings() []string {
+	if u == nil || len(u.resolved.Others) == 0 {
+		return nil
+	}
+	return []string{rollout.FormatNames(u.resolved.Others) + ": neither the latest nor the previous release runs " +
+		`there, so the undo changes nothing; see "fairlead group drift"`}
 }

@@ -26,6 +26,8 @@ type wavePlanner struct {
 	soaks bool
 	// isUndo is true if the rollout restores an earlier revision. A missing canary must not block that recovery.
 	isUndo bool
+	// warnings are about the members that are in no wave.
+	warnings []string
 	// timeout is how long the caller waits for the rollout. It is zero if there is no deadline.
 	timeout time.Duration
 }
@@ -36,7 +38,7 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 	all, _ := c.Directory.Accounts.List()
 	assignment, err := registry.AssignWaves(c.Spec, registry.MembersOf(c.Spec, all))
 	planner := wavePlanner{spec: c.Spec, assignment: assignment, isUndo: c.isUndo(),
-		runsNewRevision: c.preflight.revisions.runsNewRevision}
+		runsNewRevision: c.preflight.revisions.runsNewRevision, warnings: c.undo.warnings()}
 	onlyVerifies := c.HasVerification() && !c.HasStep(func(string, plan.Step) bool { return true })
 	if planner.isUndo || onlyVerifies { // Rolling back an undo would reinstall the version that it removes.
 		c.tracker.detail.AutoRollback = false
@@ -63,6 +65,7 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 
 // planWaves implements rollout.Config.PlanWaves.
 func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePlan, err error) {
+	result.Warnings = slices.Clone(p.warnings)
 	var passed []string
 	for _, m := range members {
 		if m.Phase == rollout.Pending {
