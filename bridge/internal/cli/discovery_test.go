@@ -279,8 +279,7 @@ func (f *clusterFixture) testPodSelection(t *testing.T) {
 	dsn := fmt.Sprintf("u@tcp(%s)/clouddriver", strings.TrimPrefix(stoppedServerURL(t), "http://"))
 	starting := bridgetest.Run(t, bridgetest.NewConfig(t, dsn))
 	starting.WaitFor("the bridge listens", func() bool { code, _ := starting.Get("/livez"); return code != 0 })
-	f.runPod(t, starting, podOptions{namespace: "spinnaker", name: "b"}).UpdateStatus(t,
-		func(s *corev1.PodStatus) { s.ContainerStatuses[1].Ready = false })
+	f.runPod(t, starting, podOptions{namespace: "spinnaker", name: "b"}) // A sidecar's container is ready anyway.
 	expectOutput(t, "status", 0, "POD spinnaker/b", "error database-reachable")
 	expectOutput(t, "doctor", cmdutil.ExitCheckFailed, "database")
 
@@ -353,7 +352,8 @@ func (f *clusterFixture) testCommandFlags(t *testing.T) {
 func (f *clusterFixture) testLostChange(t *testing.T) {
 	var changes atomic.Int32
 	crashing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/livez" {
+		if r.URL.Path == "/healthz" {
+			fmt.Fprint(w, `{"status": "ok"}`)
 			return
 		}
 		changes.Add(1)

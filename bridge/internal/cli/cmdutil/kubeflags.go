@@ -34,7 +34,7 @@ func (k *KubeFlags) register(flags *pflag.FlagSet) {
 		"kubeconfig context of the bridge, on any command (env FAIRLEAD_BRIDGE_CONTEXT)")
 	flags.StringVar(&k.bridgeFlags.Namespace, "bridge-namespace", "",
 		"namespace of the bridge, on any command (env FAIRLEAD_BRIDGE_NAMESPACE)")
-	flags.StringVar(&k.pod, "bridge-pod", "", "name of the bridge's pod (default: a ready pod)")
+	flags.StringVar(&k.pod, "bridge-pod", "", "name of the bridge's pod (default: one whose bridge has started)")
 	flags.Uint16Var(&k.port, "bridge-port", 0, "admin port in the bridge's pod (default: detected)")
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -78,7 +79,9 @@ type endpoint struct {
 	location  Location
 	token     string
 	transport *http.Transport
-	failed    atomic.Bool
+	// isStarting is true if the bridge had not finished starting when the client connected.
+	isStarting bool
+	failed     atomic.Bool
 }
 
 // New returns a client for the bridges of a cluster. It sends no request.
@@ -175,27 +178,35 @@ func (c *Client) connect(ctx context.Context) (*endpoint, error) {
 	return e, err
 }
 
-// connectToBestPod tries the running bridges from most to least suitable, and returns the first that responds. If none
-// responds, it returns the error for the most suitable pod.
+// connectToBestPod tries the running bridges from most to least suitable, and returns the first that has started. A
+// pod's status does not show that, because a sidecar is always ready. If none has started, connectToBestPod returns the
+// first that responds, or else the error for the most suitable pod.
 func (c *Client) connectToBestPod(ctx context.Context) (*endpoint, error) {
 	pods, err := c.findBridgePods(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var first error
+	var firstStarting *endpoint
+	var firstErr error
 	for _, pod := range pods[:min(len(pods), maxPodAttempts)] {
 		e, err := c.connectToPod(ctx, pod)
-		if err == nil {
+		if err == nil && !e.isStarting {
 			return e, nil
 		}
-		if first == nil {
-			first = err
+		if err == nil {
+			e.transport.CloseIdleConnections()
+			firstStarting = cmp.Or(firstStarting, e)
+			continue
 		}
+		firstErr = cmp.Or(firstErr, err)
 		if !hasReason(err, Unavailable) || ctx.Err() != nil {
 			break
 		}
 	}
-	return nil, first
+	if firstStarting != nil {
+		return firstStarting, nil
+	}
+	return nil, firstErr
 }
 
 func hasReason(err error, reason ErrorReason) bool {
@@ -242,11 +253,11 @@ func (c *Client) connectToPod(ctx context.Context, pod bridgePod) (*endpoint, er
 
 // probe checks that the bridge is listening before the client sends a real request. The kubelet reports a closed port
 // only after the client has started to send data. Without the probe, a write request to a closed port would fail with
-// an unknown outcome.
+// an unknown outcome. probe also sets e.isStarting.
 func (c *Client) probe(ctx context.Context, e *endpoint) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL()+"/livez", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL()+"/healthz", nil)
 	if err != nil {
 		return err
 	}
@@ -256,9 +267,17 @@ func (c *Client) probe(ctx context.Context, e *endpoint) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("GET /livez returned %s", response.Status)
+		return fmt.Errorf("GET /healthz returned %s", response.Status)
 	}
-	// Drain the body, so that the first real request can reuse the connection.
-	_, err = io.Copy(io.Discard, io.LimitReader(response.Body, maxFileBytes))
-	return err
+	// Read the whole body, so that the first real request can reuse the connection.
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxFileBytes))
+	if err != nil {
+		return err
+	}
+	var health struct{ Status string }
+	if err := json.Unmarshal(body, &health); err != nil {
+		return fmt.Errorf("GET /healthz: %w", err)
+	}
+	e.isStarting = health.Status == "starting"
+	return nil
 }
