@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"net/http"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -190,11 +189,10 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Audit:          audit,
 		Fleet:          identity.Fleet{Accounts: b.accountDeclarations, Groups: b.groups.Directory.Visibilities},
 		Probes: admin.Probes{
-			StartedAt:      b.startedAt,
-			StartupTimeout: b.startupTimeout(),
-			Ready:          b.statusMonitor.Readiness,
-			Problems:       b.statusMonitor.Problems,
-			CheckDatabase:  b.statusMonitor.CheckDatabase,
+			IsSidecar:     b.cfg.IsSidecar,
+			Ready:         b.statusMonitor.Readiness,
+			Problems:      b.statusMonitor.Problems,
+			CheckDatabase: b.statusMonitor.CheckDatabase,
 		},
 		NewConnectHandler: func(options ...connect.HandlerOption) (string, http.Handler) {
 			service := adaptToCacheMode(handlers, b.cfg.Cache.IsPolling())
@@ -307,19 +305,4 @@ func (b *Bridge) groupNames() (names []string) {
 		names = append(names, spec.Name)
 	}
 	return names
-}
-
-// sidecarStartupTimeout is how long a starting sidecar bridge may fail its readiness probe. It is slightly longer than
-// the time that the plugin waits for its first account list.
-const sidecarStartupTimeout = 90 * time.Second
-
-// startupTimeout returns how long the readiness probe may fail while the bridge is starting, or 0 for no limit. A
-// sidecar has a limit, because an unready sidecar makes the whole Clouddriver pod unready, even for accounts that
-// Fairlead does not serve. A standalone bridge has no limit, because it cannot serve anything until startup is
-// complete.
-func (b *Bridge) startupTimeout() time.Duration {
-	if b.cfg.Plugin.MutualTLS {
-		return 0
-	}
-	return sidecarStartupTimeout
 }

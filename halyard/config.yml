@@ -29,8 +29,7 @@ deploymentEnvironment:
                   - {key: cluster, operator: In, values: [spin-clouddriver, spin-clouddriver-rw]}
   sidecars:
     spin-clouddriver:
-      # Halyard sidecars have no probes and no resources. If the namespace has a ResourceQuota, add a LimitRange with
-      # defaults. To have Kubernetes restart an unresponsive bridge, use standalone bridges (docs/install/standalone-bridges.md).
+      # Halyard sidecars have no resources. If the namespace has a ResourceQuota, add a LimitRange with defaults.
       - name: fairlead-bridge
         dockerImage: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
         port: 9091

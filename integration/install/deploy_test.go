@@ -208,22 +208,17 @@ func (x *fixture) newStory(t *testing.T, account string) *scenario.Application {
 	return s
 }
 
-// testPodLifecycle evaluates the probes like the kubelet, during a database outage and while the pod terminates.
+// testPodLifecycle checks the sidecar during a database outage and while the pod terminates.
 func (x *fixture) testPodLifecycle(t *testing.T, pod *spinnakerPod) {
 	bridge, err := pod.Container("fairlead-bridge")
 	must.NoError(t, err)
-	// Halyard gives sidecars no probes, so the kubelet probes only Clouddriver's container.
-	probed := bridge.ReadinessProbe != nil
+	if bridge.ReadinessProbe != nil || bridge.LivenessProbe != nil {
+		t.Error("the sidecar has a probe, which can make Clouddriver's pod unready")
+	}
 	ready := func(what string) {
 		t.Helper()
-		if !probed {
-			return
-		}
-		if err := pod.Probe(t.Context(), bridge, bridge.ReadinessProbe); err != nil {
+		if err := pod.checkBridgeReady(t.Context()); err != nil {
 			t.Errorf("%s: the bridge is not ready: %v", what, err)
-		}
-		if err := pod.Probe(t.Context(), bridge, bridge.LivenessProbe); err != nil {
-			t.Errorf("%s: the bridge is not alive: %v", what, err)
 		}
 	}
 	ready("when all is well")

@@ -40,7 +40,7 @@ func TestQuickstart_OnNode(t *testing.T) {
 	n.applySpinnaker()
 	n.runStep(2)
 	n.runStep(3)
-	n.awaitRollout("clouddriver")
+	n.awaitSidecar()
 	n.assignBalancerIP()
 	n.shell("kubectl create namespace fairlead --save-config\n" +
 		"kubectl label namespace fairlead pod-security.kubernetes.io/enforce=restricted")
@@ -96,6 +96,13 @@ func (n *nodeInstall) awaitRollout(name string) {
 		}
 		return nil
 	}))
+}
+
+// awaitSidecar waits for Clouddriver's rollout, and then for its bridge, on which the pod's readiness does not depend.
+func (n *nodeInstall) awaitSidecar() {
+	n.t.Helper()
+	n.awaitRollout("clouddriver")
+	n.awaitOutput("bin/fairlead status", "CA PIN +sha256:")
 }
 
 // balancerName returns the name of the Service of type LoadBalancer.

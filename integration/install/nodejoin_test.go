@@ -27,7 +27,7 @@ func TestJoin_OnNode(t *testing.T) {
 	n.applySpinnaker()
 	n.runStep(2)
 	n.runStep(3)
-	n.awaitRollout("clouddriver")
+	n.awaitSidecar()
 	n.assignBalancerIP()
 	n.env = append(n.env, n.shell(
 		`printf %s "PATH=$PWD/bin:$(dirname "$(go run ./testenv/cmd/prepare path helm 2>/dev/null)"):$PATH"`))

@@ -269,11 +269,17 @@ func TestInstall_AppliesAgainAndKeepsEdits(t *testing.T) {
 		}
 		return string(out)
 	}
+	// Clouddriver has no pods, because --apply would wait for their bridges, which simulated nodes do not run.
+	base := t.TempDir()
+	must.NoError(t, os.CopyFS(base, os.DirFS(kustomizeBase)))
+	clouddriver := filepath.Join(base, "base/clouddriver/deployment.yml")
+	withoutPods := strings.Replace(readFile(t, clouddriver), "replicas: 1", "replicas: 0", 1)
+	must.NoError(t, os.WriteFile(clouddriver, []byte(withoutPods), 0o600))
 	install := func(flags ...string) string {
-		return sourceInstaller.runInstall(t, append(flags, "--kubeconfig", kubeconfig, "--base", kustomizeBase)...)
+		return sourceInstaller.runInstall(t, append(flags, "--kubeconfig", kubeconfig, "--base", base)...)
 	}
 	kubectl("create", "namespace", "spinnaker")
-	kubectl("apply", "-k", kustomizeBase)
+	kubectl("apply", "-k", base)
 	install("--apply")
 	kubectl("set", "env", "deployment/clouddriver", "-c", "fairlead-bridge", "HTTPS_PROXY=http://proxy")
 	install("--apply")

@@ -22,7 +22,7 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: "Bridge {{ $labels.instance }} is not ready."
-        description: "Its Clouddriver has no agent accounts yet. The bridge's /readyz endpoint shows what it is waiting for."
+        description: "Its Clouddriver has no agent accounts yet. The bridge's log shows why."
         runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadBridgeNotReady.md
     - alert: FairleadNoBridge
       # A stopped bridge exports no series, so only absent() can detect it.

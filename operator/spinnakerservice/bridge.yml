@@ -48,15 +48,7 @@ spec:
             - {name: bridge-peers, containerPort: 9093}
             - {name: bridge-health, containerPort: 8082}
             - {name: bridge-metrics, containerPort: 9094}
-          readinessProbe:
-            httpGet: {path: /readyz, port: bridge-health}
-            periodSeconds: 5
-            timeoutSeconds: 2
-          livenessProbe:
-            httpGet: {path: /livez, port: bridge-health}
-            periodSeconds: 20
-            timeoutSeconds: 5
-            failureThreshold: 6
+          # Do not add probes, which would make Clouddriver's pod unready. The container restarts a failed bridge itself.
           securityContext:
             runAsNonRoot: true
             allowPrivilegeEscalation: false

@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge"
 	"github.com/fairlead/fairlead/bridge/internal/cli"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/sidecar"
 	"github.com/fairlead/fairlead/internal/container"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/proto/logs"
@@ -43,13 +44,16 @@ func main() {
 
 func newRootCommand() *cobra.Command {
 	var file string
+	var isSupervised bool
 	root := &cobra.Command{
 		Use:   "fairlead-bridge",
 		Short: "Run the bridge that connects Clouddriver to Fairlead agents",
 		Long: `Run the bridge that connects Clouddriver to Fairlead agents.
 
 The bridge writes cluster resources to Clouddriver's cache and routes operations to agents.
-Environment variables override settings in the configuration file.`,
+Environment variables override settings in the configuration file.
+
+In Clouddriver's pod, the command restarts a failed bridge instead of exiting, so that the pod stays ready.`,
 		Example: `  # Start the bridge
   fairlead-bridge --config fairlead-bridge.yml
 
@@ -59,8 +63,18 @@ Environment variables override settings in the configuration file.`,
 		Args:          cobra.NoArgs,
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		RunE:          func(c *cobra.Command, _ []string) error { return run(c.Context(), file, c.ErrOrStderr()) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			if isSupervised {
+				return runSupervised(c.Context(), file, c.OutOrStdout(), c.ErrOrStderr())
+			}
+			if cfg := config.LoadPartial(file, os.LookupEnv); cfg.IsSidecar {
+				return supervise(c.Context(), cfg, c.ErrOrStderr())
+			}
+			return run(c.Context(), file, c.ErrOrStderr())
+		},
 	}
+	root.Flags().BoolVar(&isSupervised, supervisedFlag, false, "run as the child process of a sidecar's supervisor")
+	root.Flags().Lookup(supervisedFlag).Hidden = true
 	root.PersistentFlags().StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
 		"path to the bridge configuration (env FAIRLEAD_CONFIG); if unset, only environment variables are used")
 
@@ -185,6 +199,35 @@ Keep a copy of the original file, because older database backups require the old
 	}
 	drop.Flags().BoolVar(&confirmed, "yes", false, "confirm that the older keys should be removed")
 	return drop
+}
+
+// supervisedFlag marks the bridge process that a supervisor has started.
+const supervisedFlag = "supervised"
+
+// supervise runs the bridge as a child process, so that its failures do not end the sidecar's container.
+func supervise(ctx context.Context, cfg *config.Config, stderr io.Writer) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	supervisor := sidecar.Supervisor{
+		Command:       []string{program, "--" + supervisedFlag, "--config=" + cfg.File},
+		LoadConfig:    func() *config.Config { return config.LoadPartial(cfg.File, os.LookupEnv) },
+		ProbeInterval: sidecar.ProbeInterval,
+		Version:       bridge.Version(),
+		Stderr:        stderr,
+		Log:           bridge.NewLog(cfg, stderr),
+	}
+	return supervisor.Run(ctx)
+}
+
+// runSupervised is like run, but also writes its error to stdout, from which the supervisor reads it.
+func runSupervised(ctx context.Context, file string, stdout, stderr io.Writer) error {
+	err := run(ctx, file, stderr)
+	if err != nil {
+		fmt.Fprint(stdout, err)
+	}
+	return err
 }
 
 func run(ctx context.Context, file string, stderr io.Writer) error {

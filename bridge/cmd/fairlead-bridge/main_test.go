@@ -10,7 +10,13 @@ import (
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if os.Getenv(runMainVariable) != "" {
+		main()
+		return
+	}
+	goleak.VerifyTestMain(m)
+}
 
 func execute(t *testing.T, args ...string) (string, error) {
 	t.Helper()
@@ -60,6 +66,7 @@ func TestCommands_CheckConfigAndCreateKeys(t *testing.T) {
 }
 
 func TestCommands_WarnAboutMisspelledVariables(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "") // The test itself may run in a pod.
 	for name, value := range map[string]string{
 		"FAIRLEAD_KEY_FILE": filepath.Join(t.TempDir(), "absent"), "FAIRLEAD_DATABASE_DSN": "u@tcp(127.0.0.1:1)/d",
 		"FAIRLEAD_PLUGIN_SECRET_FILE": filepath.Join(t.TempDir(), "secret"),

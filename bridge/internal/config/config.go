@@ -29,6 +29,9 @@ type Config struct {
 	// FailAfterOverridden is true if the environment overrides the file's health.failAfter. That is easy to miss,
 	// because "fairlead install" sets the variable by default.
 	FailAfterOverridden bool
+	// IsSidecar is true if the bridge runs in Clouddriver's pod: it runs in Kubernetes, and shares a secret file with
+	// the plugin.
+	IsSidecar bool
 
 	Name       string
 	KeyFile    string
@@ -237,6 +240,14 @@ func Load(file string, lookupEnv func(string) (string, bool)) (*Config, error) {
 	return Parse(file, content, lookupEnv)
 }
 
+// LoadPartial is like Load, but ignores all problems. It returns the settings that could be read, so that a sidecar
+// with an invalid configuration can still listen on its ports.
+func LoadPartial(file string, lookupEnv func(string) (string, bool)) *Config {
+	content, _ := readConfigFile(file, lookupEnv)
+	c, _ := parsePartial(file, content, lookupEnv, (*Config).validate)
+	return c
+}
+
 // readConfigFile returns the content of the configuration file. It treats a missing file as empty if the path comes
 // from FileVariable and the file's directory exists. The install manifests mount an optional ConfigMap at that path.
 func readConfigFile(file string, lookupEnv func(string) (string, bool)) ([]byte, error) {
@@ -286,6 +297,16 @@ func Parse(file string, content []byte, lookupEnv func(string) (string, bool)) (
 
 func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, bool),
 	validate func(*Config) []error) (*Config, error) {
+	c, err := parsePartial(file, content, lookupEnv, validate)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// parsePartial returns the settings that could be decoded, even if it also returns an error.
+func parsePartial(file string, content []byte, lookupEnv func(string) (string, bool),
+	validate func(*Config) []error) (*Config, error) {
 	c := &Config{File: file}
 	var problems []error
 	for i := range keys {
@@ -323,8 +344,10 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 		}
 		sources[k.Path] = valueSource{location: variable}
 	}
+	apiServerHost, _ := lookupEnv("KUBERNETES_SERVICE_HOST") // The kubelet sets this variable in every container.
+	c.IsSidecar = apiServerHost != "" && c.Plugin.SecretFile != "" && !c.Plugin.MutualTLS
 	if syntaxErr != nil {
-		return nil, errors.Join(problems...)
+		return c, errors.Join(problems...)
 	}
 
 	_, c.Cache.IsCheckIntervalSet = sources["cache.checkInterval"]
@@ -342,10 +365,7 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 		}
 	}
 	if len(problems) > 0 {
-		return nil, errors.Join(problems...)
+		return c, errors.Join(problems...)
 	}
-	if err := c.normalizeDSN(); err != nil {
-		return nil, err
-	}
-	return c, nil
+	return c, c.normalizeDSN()
 }

@@ -227,7 +227,7 @@ func TestLoad_AllowsMissingFileFromEnvironment(t *testing.T) {
 
 // TestKeys_CoverEveryField verifies that exactly one key sets each field of Config.
 func TestKeys_CoverEveryField(t *testing.T) {
-	fields := -4 // File, Notes, FailAfterOverridden and IsCheckIntervalSet are not settings
+	fields := -5 // File, Notes, FailAfterOverridden, IsSidecar and IsCheckIntervalSet are not settings
 	var count func(reflect.Type)
 	count = func(t reflect.Type) {
 		for i := range t.NumField() {

@@ -44,25 +44,32 @@ type Sources struct {
 	Runner          *operations.CountingRunner
 }
 
-// Register adds the process-wide collectors to registry. Components register their other metrics themselves.
-func Register(registry prometheus.Registerer, src Sources) {
-	gauge := func(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Namespace:   "fairlead",
-			Subsystem:   "bridge",
-			Name:        name,
-			Help:        help,
-			ConstLabels: labels,
-		}, value)
-	}
+func gauge(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace:   "fairlead",
+		Subsystem:   "bridge",
+		Name:        name,
+		Help:        help,
+		ConstLabels: labels,
+	}, value)
+}
+
+// RegisterReadiness adds the collectors that alerts need even from a bridge that cannot start.
+func RegisterReadiness(registry prometheus.Registerer, version string, isReady func() bool) {
 	registry.MustRegister(
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		gauge("info", "Always 1. The version label is the bridge version.", prometheus.Labels{"version": src.Version}, func() float64 {
+		gauge("info", "Always 1. The version label is the bridge version.", prometheus.Labels{"version": version}, func() float64 {
 			return 1
 		}),
 		gauge("ready", "Whether the bridge has finished starting (1) or not (0).", nil, func() float64 {
-			return boolToFloat(src.IsReady())
-		}),
+			return boolToFloat(isReady())
+		}))
+}
+
+// Register adds the process-wide collectors to registry. Components register their other metrics themselves.
+func Register(registry prometheus.Registerer, src Sources) {
+	RegisterReadiness(registry, src.Version, src.IsReady)
+	registry.MustRegister(
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		gauge("database_up", "Whether the database is available (1) or not (0).", nil, func() float64 {
 			return boolToFloat(src.IsDatabaseUp())
 		}),

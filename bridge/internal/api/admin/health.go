@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/internal/english"
@@ -13,28 +12,34 @@ import (
 
 // Probes provides the state that the health endpoints report.
 type Probes struct {
-	StartedAt time.Time
-	// StartupTimeout is the time after StartedAt at which /readyz succeeds even if startup is incomplete. Zero means no
-	// timeout.
-	StartupTimeout time.Duration
+	// IsSidecar makes /readyz succeed even if startup is incomplete. The manifests of 0.6.0 and earlier probe a
+	// sidecar, and a failed probe would remove Clouddriver from its Service.
+	IsSidecar bool
 	// Ready reports whether startup is complete, and the reason if it is not.
 	Ready func() (ready bool, reason string)
 	// Problems returns a description of each current problem.
 	Problems func() []string
-	// CheckDatabase reports whether the database responds now.
+	// CheckDatabase reports whether the database responds now. It is nil if the database is unknown.
 	CheckDatabase func(context.Context) bool
+}
+
+func (s *Server) mountProbes(mux *http.ServeMux) {
+	mux.HandleFunc("/livez", s.livez)
+	mux.HandleFunc("/readyz", s.readyz)
+	mux.HandleFunc("/startupz", s.readyz)
+	mux.HandleFunc("/healthz", s.healthz)
 }
 
 // livez succeeds as long as the process responds.
 func (s *Server) livez(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "ok\n") }
 
-// readyz is the readiness probe of the Clouddriver pod. It fails until startup completes or StartupTimeout expires.
+// readyz is the readiness probe of a standalone bridge. It fails until startup completes, except in a sidecar.
 // After that, it succeeds even if the database is unavailable, because operations do not need the database. The
 // response lists any problems. Because readiness never reverts, the same handler serves /startupz.
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	problems := s.visibleProblems(r)
 	if ready, reason := s.opts.Probes.Ready(); !ready {
-		if s.opts.Probes.StartupTimeout == 0 || time.Since(s.opts.Probes.StartedAt) < s.opts.Probes.StartupTimeout {
+		if !s.opts.Probes.IsSidecar {
 			writeText(w, http.StatusServiceUnavailable, reason+"\n")
 			return
 		}
@@ -51,7 +56,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 // healthz reports problems for users and alerts. It always responds with 200, so that a bridge is not restarted for a
 // problem that a restart cannot fix. With the parameter "database", it only checks the database, for the CLI.
 func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Query().Has("database") {
+	if r.URL.Query().Has("database") && s.opts.Probes.CheckDatabase != nil {
 		respond.JSON(w, map[string]bool{"databaseUnavailable": !s.opts.Probes.CheckDatabase(r.Context())})
 		return
 	}

@@ -8,35 +8,30 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-func TestReadyz_FailsUntilStartupOrTimeout(t *testing.T) {
+func TestReadyz_FailsUntilStartupExceptInSidecar(t *testing.T) {
 	noDatabase := []string{"no database"}
 	for _, test := range []struct {
-		name           string
-		started, limit time.Duration
-		complete       bool
-		problems       []string
-		code           int
-		body           string
+		name                string
+		isSidecar, complete bool
+		problems            []string
+		code                int
+		body                string
 	}{
-		{"a sidecar that has just started", time.Second, time.Minute, false, nil, http.StatusServiceUnavailable,
-			"waits for its database\n"},
-		{"a sidecar after the startup timeout", 2 * time.Minute, time.Minute, false, noDatabase, http.StatusOK,
+		{"a starting sidecar", true, false, noDatabase, http.StatusOK,
 			"ok\n[-] no database\n[-] waits for its database\n"},
-		{"a standalone bridge", time.Hour, 0, false, noDatabase, http.StatusServiceUnavailable,
+		{"a starting standalone bridge", false, false, noDatabase, http.StatusServiceUnavailable,
 			"waits for its database\n"},
-		{"a database outage after startup", time.Hour, time.Minute, true, noDatabase, http.StatusOK,
-			"ok\n[-] no database\n"},
+		{"a database outage after startup", false, true, noDatabase, http.StatusOK, "ok\n[-] no database\n"},
 	} {
 		s := &Server{adminToken: "the token of an operator", opts: Options{Probes: Probes{
-			StartedAt: time.Now().Add(-test.started), StartupTimeout: test.limit,
-			Ready:    func() (bool, string) { return test.complete, "waits for its database" },
-			Problems: func() []string { return test.problems },
+			IsSidecar: test.isSidecar,
+			Ready:     func() (bool, string) { return test.complete, "waits for its database" },
+			Problems:  func() []string { return test.problems },
 		}}}
 		recorder, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/readyz", nil)
 		request.RemoteAddr = "127.0.0.1:4711"
@@ -54,7 +49,7 @@ func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 	tokens := identity.NewTokenManager(unavailableTokenStore{}, slog.New(slog.DiscardHandler))
 	s := &Server{adminToken: "the token of an operator", opts: Options{
 		Log: slog.New(slog.DiscardHandler), Tokens: tokens,
-		Probes: Probes{StartedAt: time.Now(), Ready: func() (bool, string) { return true, "" },
+		Probes: Probes{Ready: func() (bool, string) { return true, "" },
 			Problems: func() []string { return []string{secret, "account prod: no route to host"} }},
 		NewConnectHandler: newUnimplementedHandler,
 	}}

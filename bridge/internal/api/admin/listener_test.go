@@ -70,7 +70,7 @@ func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 				listener = remoteListener{listener}
 			}
 			ctx, stop := context.WithCancel(t.Context())
-			go func() { errCh <- s.serve(ctx, listener) }()
+			go func() { errCh <- s.serve(ctx, listener, s.Handler()) }()
 			defer func() {
 				stop()
 				if err := <-errCh; err != nil {

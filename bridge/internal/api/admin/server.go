@@ -101,15 +101,15 @@ func (s *Server) Run(ctx context.Context) error {
 		s.opts.Log.Warn("admin.plaintext is set: user tokens and kubeconfigs may cross the network unencrypted",
 			"address", listener.Addr().String())
 	}
-	return s.serve(ctx, listener)
+	return s.serve(ctx, listener, s.Handler())
 }
 
-func (s *Server) serve(ctx context.Context, listener net.Listener) error {
+func (s *Server) serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
 	// Prefer HTTP/1.1. This port and the agent port have the same certificate, so "fairlead doctor" uses the negotiated
 	// protocol to distinguish them.
 	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1", "h2"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.opts.Certificate() }}
-	return Serve(ctx, sniffingListener{listener, tlsConfig}, s.Handler(), s.opts.Log)
+	return Serve(ctx, sniffingListener{listener, tlsConfig}, handler, s.opts.Log)
 }
 
 // Handler returns the HTTP handler for the whole endpoint.
@@ -132,10 +132,7 @@ func (s *Server) Handler() http.Handler {
 	authenticated.HandleFunc("/debug/pprof/trace", requireOperator(pprof.Trace))
 
 	mux := http.NewServeMux()
-	mux.HandleFunc("/livez", s.livez)
-	mux.HandleFunc("/readyz", s.readyz)
-	mux.HandleFunc("/startupz", s.readyz)
-	mux.HandleFunc("/healthz", s.healthz)
+	s.mountProbes(mux)
 	mux.Handle("GET /ca.crt", s.requireTLS(http.HandlerFunc(s.serveCA)))
 	fallback := s.requireTLS(s.requireAuth(authenticated))
 	mux.Handle("/", fallback)

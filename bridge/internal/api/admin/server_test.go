@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"context"
 	"log/slog"
+	"net"
 	"net/http"
 	"testing"
 
@@ -18,5 +20,7 @@ func newUnimplementedHandler(options ...connect.HandlerOption) (string, http.Han
 func TestServer_RespondsAndClosesOnIncompleteBody(t *testing.T) {
 	s := &Server{opts: Options{Log: slog.New(slog.DiscardHandler),
 		NewConnectHandler: newUnimplementedHandler}}
-	httplimitstest.CheckPartialRequest(t, "403", s.serve)
+	httplimitstest.CheckPartialRequest(t, "403", func(ctx context.Context, listener net.Listener) error {
+		return s.serve(ctx, listener, s.Handler())
+	})
 }

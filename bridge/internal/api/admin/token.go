@@ -174,7 +174,7 @@ func (s *Server) authenticate(ctx context.Context, token string) (identity.Ident
 	var err error
 	token, accessToken := sso.SplitCredential(token)
 	switch {
-	case identity.IsUserToken(token):
+	case s.opts.Tokens != nil && identity.IsUserToken(token):
 		id, err = s.opts.Tokens.AuthenticateUser(ctx, token)
 	case s.opts.OIDC != nil && s.opts.SSO != nil && accessToken != "":
 		id, err = s.opts.OIDC.IdentifyWithUserInfo(ctx, token, accessToken, s.opts.SSO)

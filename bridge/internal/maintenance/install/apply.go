@@ -58,12 +58,20 @@ func (r *Result) Apply(ctx context.Context, cli string, log io.Writer) error {
 	err := a.deploy(ctx)
 	if err == nil {
 		a.removeAutomaticSteps()
-		if err = a.waitForClouddriver(ctx); err == nil {
-			return nil
-		}
+		err = a.waitForClouddriver(ctx)
 	}
-	a.addWaitStep()
-	return fmt.Errorf("the installation is incomplete: %w; fix the cause, and follow the next steps", err)
+	if err != nil {
+		a.addWaitStep()
+		return incompleteError(err)
+	}
+	if err := a.waitForSidecars(ctx); err != nil {
+		return incompleteError(err)
+	}
+	return nil
+}
+
+func incompleteError(cause error) error {
+	return fmt.Errorf("the installation is incomplete: %w; fix the cause, and follow the next steps", cause)
 }
 
 type applier struct {

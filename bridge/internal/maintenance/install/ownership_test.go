@@ -155,8 +155,9 @@ func TestApply_ChangesHalyardOnlyAfterKubectlSucceeds(t *testing.T) {
 		"patch (omitted) denied")
 	expectEqual(t, "Halyard's files", readTree(t, home), original)
 	expectContains(t, apply(map[string]string{"hal": "", "kubectl": ""}), "hal did not add the plugin")
-	image := "echo " + regexp.MustCompile(`\S+/clouddriver-plugin:\S+`).FindString(out.read("halyard/config"))
-	expectEqual(t, "error", apply(map[string]string{"hal": "", "kubectl": image}), "<nil>")
+	image := regexp.MustCompile(`\S+/clouddriver-plugin:\S+`).FindString(out.read("halyard/config"))
+	printImage := `case "$*" in *initContainers*) echo ` + image + `; esac`
+	expectEqual(t, "error", apply(map[string]string{"hal": "", "kubectl": printImage}), "<nil>")
 	expectEqual(t, "Halyard's files", readTree(t, home), readTree(t, out.dir+"/halyard"))
 	expectEqual(t, "remaining steps", len(out.Steps), 2)
 }

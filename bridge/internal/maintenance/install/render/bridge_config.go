@@ -18,7 +18,7 @@ import (
 )
 
 // checkBridgeConfig validates the configuration with the container's variables, as the bridge does when it starts. A
-// sidecar that cannot start also keeps Clouddriver's pod from becoming ready.
+// sidecar that cannot start does not stop a rolling update, which would replace all working bridges.
 func (r *renderer) checkBridgeConfig(bridge *corev1.Container) error {
 	file, isCertain := cmp.Or(r.Bridge.ConfigFile, detect.BridgeConfigFile), len(bridge.EnvFrom) == 0
 	result := config.CheckContent(file, r.Bridge.Config, func(name string) (string, bool) {

@@ -89,6 +89,8 @@ func ownedFields(d *appsv1.Deployment) (map[string]string, error) {
 	pod := &d.Spec.Template.Spec
 	pod.Volumes = nil
 	if d.Name != spinnaker.BridgeContainerName {
+		// The sidecars of 0.6.0 and earlier had probes, which the output removes on purpose.
+		bridge.ReadinessProbe, bridge.LivenessProbe = nil, nil
 		plugin := slices.DeleteFunc(pod.InitContainers,
 			func(c corev1.Container) bool { return c.Name != spinnaker.PluginContainerName })
 		for i := range plugin {
