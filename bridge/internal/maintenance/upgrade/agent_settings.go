@@ -1,6 +1,8 @@
 package upgrade
 
 import (
+	"slices"
+
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/english"
@@ -31,7 +33,8 @@ func checkAgentSettings(agents []store.RunningProcess) []doctor.Finding {
 		Check: "agents", Level: doctor.Warning, Code: reasoncode.Unknown,
 		Text: "after its upgrade, an agent drops its dynamic accounts if it has dynamicAccountsEnabled: false, " +
 			"and its declared accounts if it has kubernetes.dynamicAccountsOnly: true. " +
-			"These agents ignore both settings, and do not report them: " + english.List(names, maxListedAgents),
+			"These agents ignore both settings, and do not report them: " +
+			english.List(slices.Compact(names), maxListedAgents),
 		Fix: "before you upgrade an agent that must keep those accounts, remove the setting from its configuration",
 	}}
 }
