@@ -53,6 +53,7 @@ func upgradeAndRollBackInstall(t *testing.T, releasedCLI string) {
 	}
 
 	run(env.Kubectl, "create", "namespace", "spinnaker")
+	run(env.Kubectl, "apply", "-k", "base")
 	install(releasedCLI, "--output-dir", "earlier", "--agent-address", "bridges.example.com:9091", "--apply")
 	before := readInstalled()
 

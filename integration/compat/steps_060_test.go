@@ -2,6 +2,7 @@ package compat
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -45,8 +46,7 @@ func TestRequiredSteps_Of060(t *testing.T) {
 
 func startInstallOf050(t *testing.T) *installOf050 {
 	i := &installOf050{releasedInstall: startReleasedInstall(t, "0.5.0", testenv.DefaultDatabase())}
-	i.ownOnlyAgent = i.startAgent(t, object{"zoneId": "edge", "dynamicAccountsEnabled": false,
-		"kubernetes": object{"accounts": []any{}}})
+	i.ownOnlyAgent = i.startEdgeAgent(t, object{"dynamicAccountsEnabled": false})
 	i.dynamicOnlyAgent = i.startAgent(t,
 		object{"kubernetes": object{"dynamicAccountsOnly": true, "accounts": i.declaredAccounts()}})
 	i.operator.run(t, "", "account add dynamic --zone edge --kubeconfig "+i.Clusters[0].Kubeconfig)
@@ -57,6 +57,19 @@ func startInstallOf050(t *testing.T) *installOf050 {
 	i.manager.tokenFile = i.operator.createToken(t, "--role account-manager --accounts shop-*").File
 	i.managersToken = i.manager.createToken(t, "--accounts shop-*")
 	return i
+}
+
+// startEdgeAgent returns the index of a new agent whose token and zone allow the account "dynamic".
+func (i *installOf050) startEdgeAgent(t *testing.T, settings object) int {
+	enrollment := i.operator.createToken(t, "--accounts edge,dynamic")
+	n, err := i.JoinConfiguredAgent(must.Context(t, commandTimeout), func(config object) {
+		config["zoneId"] = "edge"
+		config["clouddriver"].(object)["auth"] = object{"tokenFile": enrollment.File}
+		config["kubernetes"] = object{"accounts": []any{object{"name": "edge", "kubeconfigFile": i.Clusters[0].Kubeconfig}}}
+		maps.Copy(config, settings)
+	})
+	must.NoError(t, err)
+	return n
 }
 
 func (i *installOf050) declaredAccounts() []any {
@@ -75,11 +88,10 @@ func (i *installOf050) removeIgnoredSettings(t *testing.T) {
 	i.restartAgent(t, i.dynamicOnlyAgent)
 	i.operator.awaitOutput(t, "status", "account declared: the agent ignores this account")
 	i.operator.awaitOutput(t, "status", "because it has dynamicAccountsEnabled: false")
-	t.Log(i.operator.run(t, "", "status"))
 
 	i.stopAgent(t, i.ownOnlyAgent)
 	i.stopAgent(t, i.dynamicOnlyAgent)
-	i.startAgent(t, object{"zoneId": "edge", "kubernetes": object{"accounts": []any{}}})
+	i.startEdgeAgent(t, nil)
 	i.startAgent(t, object{"kubernetes": object{"accounts": i.declaredAccounts()}})
 	i.awaitDeploys(t, "dynamic", "declared")
 }
