@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/integration/benchmarks/fleet"
 	"github.com/fairlead/fairlead/integration/benchmarks/hub"
 	"github.com/fairlead/fairlead/integration/benchmarks/operations"
+	"github.com/fairlead/fairlead/integration/benchmarks/outages"
 	"github.com/fairlead/fairlead/integration/benchmarks/pipelines"
 	"github.com/fairlead/fairlead/integration/benchmarks/release"
 	"github.com/fairlead/fairlead/integration/benchmarks/rollouts"
@@ -33,6 +34,7 @@ var benchmarks = []struct {
 	{"cache", "the caching's figures on a fleet of fake API servers", cache.Run},
 	{"watchcheck", "the API server's cost of a watch check, beside a full list", watchcheck.Run},
 	{"accounts", "two thousand accounts: Clouddriver's startup, and adding one more", accounts.Run},
+	{"outages", "Clouddriver's start and a built-in account while the bridge is broken", outages.Run},
 	{"release", "a release of five applications to groups through Orca, beside built-in stages", release.Run},
 	{"rollouts", "100 concurrent rollouts, each to 100 of 1,000 simulated clusters", rollouts.Run},
 	{"search", "the console's search and application pages with 500,000 cached resources", search.Run},
