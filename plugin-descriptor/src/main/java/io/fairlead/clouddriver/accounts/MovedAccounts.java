@@ -40,7 +40,7 @@ final class MovedAccounts {
       } else {
         accounts.setMovedAccounts(store.readRecord().orElseGet(store::readClaims));
       }
-    } catch (Exception | LinkageError e) { // Clouddriver's Kotlin code can throw checked exceptions.
+    } catch (Throwable e) { // Also catch errors: the caller is the only thread that reloads accounts.
       log.warn("Fairlead: cannot read or record which built-in accounts have moved to agents; retrying", e);
     }
   }
