@@ -3,6 +3,7 @@ package compat
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -43,9 +44,12 @@ func upgradeAndRollBackInstall(t *testing.T, releasedCLI string) {
 		}
 		return string(out)
 	}
-	install := func(cli string, flags ...string) {
+	// The nodes are simulated, so no bridge starts for --apply to check. This runs the printed step instead.
+	install := func(cli, outputDir string, flags ...string) {
 		t.Helper()
-		run(cli, append([]string{"install", "--registry", "registry.example.com/fairlead", "--base", "base"}, flags...)...)
+		arguments := []string{"install", "--registry", "registry.example.com/fairlead", "--base", "base"}
+		run(cli, slices.Concat(arguments, flags, []string{"--output-dir", outputDir})...)
+		run(env.Kubectl, "apply", "-k", outputDir)
 	}
 	readInstalled := func() string {
 		return run(env.Kubectl, "-n", "spinnaker", "get", "deployment/clouddriver", "secret/fairlead-keys",
@@ -54,10 +58,10 @@ func upgradeAndRollBackInstall(t *testing.T, releasedCLI string) {
 
 	run(env.Kubectl, "create", "namespace", "spinnaker")
 	run(env.Kubectl, "apply", "-k", "base")
-	install(releasedCLI, "--output-dir", "earlier", "--agent-address", "bridges.example.com:9091", "--apply")
+	install(releasedCLI, "earlier", "--agent-address", "bridges.example.com:9091")
 	before := readInstalled()
 
-	install(currentCLI, "--output-dir", "upgraded", "--apply")
+	install(currentCLI, "upgraded")
 	if readInstalled() == before {
 		t.Fatal("the upgrade changed nothing")
 	}
@@ -66,5 +70,5 @@ func upgradeAndRollBackInstall(t *testing.T, releasedCLI string) {
 	if diff := cmp.Diff(before, readInstalled()); diff != "" {
 		t.Errorf("the rollback differs from the earlier installation (-want +got):\n%s", diff)
 	}
-	install(currentCLI, "--output-dir", "upgraded-again", "--apply")
+	install(currentCLI, "upgraded-again")
 }

@@ -65,7 +65,8 @@ func (i *installOf050) startEdgeAgent(t *testing.T, settings object) int {
 	n, err := i.JoinConfiguredAgent(must.Context(t, commandTimeout), func(config object) {
 		config["zoneId"] = "edge"
 		config["clouddriver"].(object)["auth"] = object{"tokenFile": enrollment.File}
-		config["kubernetes"] = object{"accounts": []any{object{"name": "edge", "kubeconfigFile": i.Clusters[0].Kubeconfig}}}
+		account := object{"name": "edge", "kubeconfigFile": i.Clusters[0].Kubeconfig}
+		config["kubernetes"] = object{"accounts": []any{account}}
 		maps.Copy(config, settings)
 	})
 	must.NoError(t, err)
