@@ -37,7 +37,7 @@ func (a applier) dryRunPods(ctx context.Context) error {
 			ObjectMeta: d.Spec.Template.ObjectMeta, Spec: d.Spec.Template.Spec}
 		pod.Name, pod.Namespace, pod.GenerateName = "", "", d.Name+"-"
 		err := a.dryRunPod(ctx, pod, serviceAccounts)
-		if err != nil && a.isPodCreationDenied(ctx) {
+		if err != nil && a.isPodAccessDenied(ctx, "create", "") {
 			fmt.Fprintln(a.log, "Warning: the new pods were not checked against quotas and Pod Security, "+
 				"because that dry run needs permission to create pods.")
 			return nil
@@ -50,14 +50,15 @@ func (a applier) dryRunPods(ctx context.Context) error {
 	return nil
 }
 
-// isPodCreationDenied reports whether the cluster confirms that the user may not create pods. An installation does not
-// need that permission, because controllers create its pods.
-func (a applier) isPodCreationDenied(ctx context.Context) bool {
-	const review = `{"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
-"spec": {"resourceAttributes": {"namespace": %q, "verb": "create", "resource": "pods"}}}`
+// isPodAccessDenied reports whether the cluster confirms that the user lacks a permission on pods. Only the checks of
+// an installation need such a permission, because controllers create its pods.
+func (a applier) isPodAccessDenied(ctx context.Context, verb, subresource string) bool {
+	const template = `{"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
+"spec": {"resourceAttributes": {"namespace": %q, "verb": %q, "resource": "pods", "subresource": %q}}}`
+	review := strings.NewReader(fmt.Sprintf(template, a.plan.Namespace, verb, subresource))
 	var isAllowed strings.Builder
 	create := a.kubectl("create", "--validate=false", "-f", "-", "-o", "jsonpath={.status.allowed}")
-	err := runCommand(ctx, strings.NewReader(fmt.Sprintf(review, a.plan.Namespace)), &isAllowed, create...)
+	err := runCommand(ctx, review, &isAllowed, create...)
 	return err == nil && isAllowed.String() == "false"
 }
 

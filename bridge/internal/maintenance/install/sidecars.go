@@ -30,6 +30,12 @@ func (a applier) waitForSidecars(ctx context.Context) error {
 	if a.plan.Standalone {
 		return nil
 	}
+	if a.isSidecarAccessDenied(ctx) {
+		fmt.Fprintln(a.log, "Warning: the bridges were not checked, because that needs permission to list pods, and for "+
+			`pods/exec and pods/portforward. Run "fairlead status" as a user who has those permissions.`)
+		return nil
+	}
+
 	fmt.Fprintln(a.log, "Waiting for the bridges to start.")
 	for deadline := time.Now().Add(sidecarStartTimeout); ; {
 		err := a.checkSidecars(ctx)
@@ -40,6 +46,12 @@ func (a applier) waitForSidecars(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// isSidecarAccessDenied reports whether the user lacks a permission with which the CLI reaches a bridge.
+func (a applier) isSidecarAccessDenied(ctx context.Context) bool {
+	return a.isPodAccessDenied(ctx, "list", "") || a.isPodAccessDenied(ctx, "create", "exec") ||
+		a.isPodAccessDenied(ctx, "create", "portforward")
 }
 
 func (a applier) checkSidecars(ctx context.Context) error {

@@ -3,6 +3,7 @@ package install
 import (
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,4 +44,19 @@ func TestUpgrade_RemovesProbesOfEarlierSidecars(t *testing.T) {
 	if _, _, bridge := upgrade.deploy(); bridge.ReadinessProbe != nil || bridge.LivenessProbe != nil {
 		t.Error("the sidecar has a probe, which can make Clouddriver's pod unready")
 	}
+}
+
+func TestApply_WarnsIfItMayNotCheckTheSidecars(t *testing.T) {
+	out := run(t, detect.Options{BasePath: releasedBase})
+	fakeCommands(t, map[string]string{
+		"kubectl": `case "$*" in
+*"get pods"*) echo first;;
+*status.allowed*) read -r header; read -r spec; case "$spec" in *exec*) printf false;; *) printf true;; esac;;
+esac`,
+		"fairlead": `echo forbidden >&2; exit 3`,
+	})
+	var log strings.Builder
+	a := applier{out.Result, "fairlead", &log}
+	must.NoError(t, a.waitForSidecars(must.Context(t, 10*time.Second)))
+	expectContains(t, log.String(), "Warning: the bridges were not checked")
 }
