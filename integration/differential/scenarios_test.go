@@ -72,7 +72,8 @@ func addFailedRelease(p *pipeline) {
 	if p.hasChance(15) {
 		p.expectFailure("rerun", brokenStage)
 	}
-	if p.hasChance(15) {
+	// A later Deploy stage would bind the image that this stage finds.
+	if p.hasChance(15) && broken.imageSuffix == "" {
 		p.expectSuccess("find", p.onManifest("findArtifactsFromResource", webDeployment, object{}))
 	}
 
@@ -144,16 +145,18 @@ func addJobs(p *pipeline) {
 }
 
 func addBlueGreen(p *pipeline) {
+	strategy := pick(p, "redblack", "highlander")
 	traffic := object{"trafficManagement": object{"enabled": true, "options": object{
 		"enableTraffic": true, "namespace": p.namespace, "services": []string{"service front"},
-		"strategy": pick(p, "redblack", "highlander"),
+		"strategy": strategy,
 	}}}
 	deploy := func(r release) object {
 		return with(p.deploy(p.workload("ReplicaSet", r, object{"replicas": 1})), traffic)
 	}
 	p.expectSuccess("deploy Service", p.deploy(p.service()))
 	p.expectSuccess("deploy", deploy(healthyRelease()))
-	if p.hasChance(50) {
+	// With highlander, the next release waits for the broken ReplicaSet to become stable, on any account.
+	if p.hasChance(50) && strategy == "redblack" {
 		broken := pick(p, brokenReleases()...)
 		p.expectFailure("deploy "+broken.name, withTimeout(deploy(broken), brokenTimeout))
 	}
