@@ -1,8 +1,10 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -22,6 +24,9 @@ const (
 	streamErrorTimeout  = time.Second
 	maxStreamErrorBytes = 4 << 10
 )
+
+// errPortFailed means that the kubelet accepted the session, but could not connect to the port.
+var errPortFailed = errors.New("the connection failed")
 
 // dial opens a port-forward session for one connection. Sessions are not shared, because a stream that fails or
 // stalls affects every other stream of its session.
@@ -52,6 +57,8 @@ func (c *Client) dial(ctx context.Context, pod bridgePod, port int) (net.Conn, e
 	switch {
 	case err == nil:
 		return conn, nil
+	case errors.Is(err, errPortFailed):
+		return nil, err // The caller explains this like a failure of the first read, which has the same causes.
 	case u.responseStatusCode.Load() == http.StatusUnauthorized:
 		return nil, c.explainUnauthorized()
 	case u.responseStatusCode.Load() == http.StatusForbidden:
@@ -87,7 +94,10 @@ func openStreams(session httpstream.Connection, port int) (*forwardedConn, error
 		}
 	}()
 	conn.dataStream, err = open(corev1.StreamTypeData)
-	return conn, err
+	if err != nil { // If the port is closed, the kubelet's reset of the stream can overtake its reply.
+		return nil, fmt.Errorf("%w: %w", errPortFailed, conn.explain(err))
+	}
+	return conn, nil
 }
 
 // forwardedConn is a TCP connection to a pod. It has no deadlines; an HTTP transport closes it to cancel a request.
@@ -105,14 +115,17 @@ func (c *forwardedConn) Read(p []byte) (int, error) {
 	if err == nil {
 		return n, nil
 	}
+	return n, c.explain(err)
+}
+
+// explain returns the kubelet's cause for an error of the data stream, or else that error.
+func (c *forwardedConn) explain(err error) error {
 	select {
 	case <-c.errorStreamDone:
-		if c.streamError != nil {
-			err = c.streamError
-		}
+		return cmp.Or(c.streamError, err)
 	case <-time.After(streamErrorTimeout):
+		return err
 	}
-	return n, err
 }
 
 func (c *forwardedConn) Write(p []byte) (int, error) { return c.dataStream.Write(p) }
