@@ -12,6 +12,10 @@ import (
 type stepTest struct{ phrase, file, function string }
 
 var stepTests = []stepTest{
+	{"move the undo", "../../bridge/internal/group/undo_idle_test.go",
+		"TestUndo_SucceedsWithoutChangeOnlyAfterOwnFailure"},
+	{"remove the sidecar's probes", "../install/nodesidecar_test.go", "TestQuickstart_FailedSidecarKeepsPodReady"},
+	{"kubectl rollout status", "../install/nodesidecar_test.go", "TestQuickstart_FailedSidecarKeepsPodReady"},
 	{"dynamicAccountsOnly", "steps_060_test.go", "removeIgnoredSettings"},
 	{"manager roles created", "steps_060_test.go", "replaceManagersToken"},
 	{"AGENT_CONTEXT", "steps_060_test.go", "selectAgentContext"},
