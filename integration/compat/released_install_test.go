@@ -58,7 +58,8 @@ func (i *releasedInstall) runUpgradeCheck(t *testing.T) string {
 
 // startAgent returns the index of a new agent, once that agent is ready. settings are its top-level settings.
 func (i *releasedInstall) startAgent(t *testing.T, settings object) int {
-	n, err := i.JoinConfiguredAgent(must.Context(t, commandTimeout), func(config object) { maps.Copy(config, settings) })
+	configure := func(config object) { maps.Copy(config, settings) }
+	n, err := i.JoinConfiguredAgent(must.Context(t, commandTimeout), configure)
 	must.NoError(t, err)
 	return n
 }

@@ -106,7 +106,8 @@ func addRoutineChanges(p *pipeline) {
 		case change == "restart":
 			p.expectSuccess(change, p.restart(webDeployment))
 			// A restart does not wait, so the controller could skip its revision. Any patch waits.
-			p.expectSuccess("wait", p.patch(webDeployment, object{"metadata": object{"labels": object{"waited": "yes"}}}))
+			label := object{"metadata": object{"labels": object{"waited": "yes"}}}
+			p.expectSuccess("wait", p.patch(webDeployment, label))
 		case change == "patch":
 			labels := object{"metadata": object{"labels": object{"patch": fmt.Sprint(n)}}}
 			p.expectSuccess(change, p.patch(webDeployment, object{"spec": object{"template": labels}}))

@@ -201,14 +201,15 @@ func TestAssess_GivesAChangeTheFullProgressDeadline(t *testing.T) {
 	noProgress := func(age time.Duration) *linkv1.Cause {
 		return &linkv1.Cause{Type: linkv1.Cause_TYPE_NO_PROGRESS, Transient: true, AgeMs: uint64(age.Milliseconds())}
 	}
+	recentChange := []*linkv1.Cause{noProgress(time.Minute)}
 	for name, c := range map[string]struct {
 		status  string
 		causes  []*linkv1.Cause
 		want    health.State
 		failsIn time.Duration
 	}{
-		"after the change": {unreadyStatus, []*linkv1.Cause{noProgress(time.Minute)}, health.Progressing, 9 * time.Minute},
-		"pods are ready":   {readyStatus, []*linkv1.Cause{noProgress(time.Minute)}, health.Progressing, 9 * time.Minute},
+		"after the change": {unreadyStatus, recentChange, health.Progressing, 9 * time.Minute},
+		"pods are ready":   {readyStatus, recentChange, health.Progressing, 9 * time.Minute},
 		"crash loop": {unreadyStatus, []*linkv1.Cause{crashLoop(time.Minute), noProgress(time.Minute)},
 			health.Progressing, 4 * time.Minute},
 		"at the deadline": {unreadyStatus, []*linkv1.Cause{noProgress(10 * time.Minute)}, health.Failed, 0},

@@ -18,7 +18,9 @@ func TestSchemaChanges_DoNotBlockQueriesDuringBackup(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(context.Context, *storetest.DB, *store.Store) error{
 		"migration": migrateFenceTable,
-		"uninstall": func(ctx context.Context, _ *storetest.DB, s *store.Store) error { return s.DropFairleadTables(ctx) },
+		"uninstall": func(ctx context.Context, _ *storetest.DB, s *store.Store) error {
+			return s.DropFairleadTables(ctx)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := storetest.Migrated(t)
@@ -30,7 +32,8 @@ func TestSchemaChanges_DoNotBlockQueriesDuringBackup(t *testing.T) {
 			go func() { changed <- change(ctx, d, s) }()
 			awaitTableLockWait(ctx, t, d)
 			var rows int
-			err := d.SQL.QueryRowContext(must.Context(t, 20*time.Second), "SELECT COUNT(*) FROM fairlead_fence").Scan(&rows)
+			readCtx := must.Context(t, 20*time.Second)
+			err := d.SQL.QueryRowContext(readCtx, "SELECT COUNT(*) FROM fairlead_fence").Scan(&rows)
 			if err != nil {
 				t.Errorf("a query during the backup failed: %v", err)
 			}

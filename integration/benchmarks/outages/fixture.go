@@ -86,7 +86,9 @@ func (f *fixture) moveAccount(ctx context.Context) error {
 		return err
 	}
 
-	request := &adminv1.AllowReplacementRequest{Name: f.movedAccount, Approve: []string{"defaultNamespace", "environment"}}
+	request := &adminv1.AllowReplacementRequest{
+		Name: f.movedAccount, Approve: []string{"defaultNamespace", "environment"},
+	}
 	err = await(ctx, func(ctx context.Context) error { // The bridge must have Clouddriver's report.
 		_, err := admin.AllowReplacement(ctx, connect.NewRequest(request))
 		return err

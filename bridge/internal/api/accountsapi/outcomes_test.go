@@ -10,7 +10,9 @@ import (
 )
 
 func TestOutcomes_MissingNamespaceNeitherDegradesNorHidesAProblem(t *testing.T) {
-	missing := problem.Finding{Check: accounthealth.CheckWork, Level: problem.Warning, Code: reasoncode.NamespaceMissing}
+	missing := problem.Finding{
+		Check: accounthealth.CheckWork, Level: problem.Warning, Code: reasoncode.NamespaceMissing,
+	}
 	lost := problem.Finding{Check: accounthealth.CheckWork, Level: problem.Fault, Code: reasoncode.AccessLost}
 	unstable := problem.Finding{Check: accounthealth.CheckWork, Level: problem.Warning, Code: reasoncode.AgentUnstable}
 	for want, outcomes := range map[reasoncode.Code][]problem.Finding{
