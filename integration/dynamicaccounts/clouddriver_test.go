@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -51,6 +52,7 @@ func TestClouddriverAccounts_AreImported(t *testing.T) {
 			t.Run("a deleted account is removed", o.testDeleted)
 			t.Run("built-in accounts are adopted and rolled back under load", o.testAdopt)
 			t.Run("agents keep their accounts when Clouddriver starts without its bridge", o.testStartWithoutBridge)
+			t.Run("a new pod without a bridge omits moved accounts", o.testNewPodWithoutBridge)
 		})
 	}
 }
@@ -387,4 +389,45 @@ func (o *importFixture) testStartWithoutBridge(t *testing.T) {
 		o.awaitServedBy(ctx, t, name, "agent")
 	}
 	must.NoError(t, o.Start(ctx, "bridge", 0))
+}
+
+func (o *importFixture) testNewPodWithoutBridge(t *testing.T) {
+	ctx := must.Context(t, 10*time.Minute)
+	db, err := testenv.OpenDatabase(o.MySQL.DSN)
+	must.NoError(t, err)
+	defer db.Close()
+	must.NoError(t, o.Stop(ctx, "bridge", 0, false))
+
+	// The plugin's record is enough.
+	_, err = db.ExecContext(ctx, "RENAME TABLE fairlead_claim TO hidden_claim")
+	must.NoError(t, err)
+	o.checkNewPodOmitsMovedAccounts(ctx, t)
+
+	// After an upgrade from 0.6.0, only the claims exist.
+	_, err = db.ExecContext(ctx, "RENAME TABLE hidden_claim TO fairlead_claim")
+	must.NoError(t, err)
+	_, err = db.ExecContext(ctx, "DROP TABLE cats_v1_fairleadmarkermoved, cats_v1_fairleadmarkermoved_rel")
+	must.NoError(t, err)
+	o.checkNewPodOmitsMovedAccounts(ctx, t)
+
+	must.NoError(t, o.Start(ctx, "bridge", 0))
+	o.awaitServedBy(ctx, t, "taken-4", "agent")
+	o.awaitServedBy(ctx, t, "own-inline", "agent")
+}
+
+// checkNewPodOmitsMovedAccounts restarts Clouddriver without its saved list, and checks its first responses.
+func (o *importFixture) checkNewPodOmitsMovedAccounts(ctx context.Context, t *testing.T) {
+	t.Helper()
+	must.NoError(t, o.Stop(ctx, "clouddriver", 0, true))
+	must.NoError(t, os.RemoveAll(filepath.Join(o.Dir(), "clouddriver", "plugin-state", "accounts.json")))
+	must.NoError(t, o.Start(ctx, "clouddriver", 0))
+
+	for name, want := range map[string]string{"plain": "kubectl", "taken-4": "", "own-inline": ""} {
+		got, err := o.servedBy(ctx, name)
+		must.NoError(t, err)
+		if got != want {
+			t.Errorf("account %s is served by %q, want %q", name, got, want)
+		}
+	}
+	o.mustDeploy(ctx, t, "plain")
 }
