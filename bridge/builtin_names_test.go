@@ -284,3 +284,20 @@ func TestBuiltInNames_ArmoryAccountKeepsName(t *testing.T) {
 	expectVerdict(t, agent, "")
 	awaitPluginAccounts(b, "prod", "shop-1?")
 }
+
+// With a complete list, Clouddriver would load the old definitions of the accounts that have moved.
+func TestAccountList_IsIncompleteWithTheWrongDatabase(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
+	d.Exec(t, "ALTER TABLE cats_v1_resource_template RENAME TO elsewhere")
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
+	if b.ListAsFakePlugin().GetComplete() {
+		t.Error("the list is complete, although the database has neither accounts nor Clouddriver's cache")
+	}
+
+	d.Exec(t, "ALTER TABLE elsewhere RENAME TO cats_v1_resource_template")
+	if !b.ListAsFakePlugin().GetComplete() {
+		t.Error("the list of a new installation is incomplete")
+	}
+}

@@ -1,6 +1,8 @@
 package bridge
 
 import (
+	"context"
+
 	"github.com/fairlead/fairlead/bridge/internal/api/deckapi"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
@@ -33,6 +35,8 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		Status:        b.statusMonitor.PluginStatus,
 		Metrics:       b.metricsRegistry,
 		Log:           b.log,
+
+		UsesRightDatabase: b.usesRightDatabase,
 		DeckViews: &deckapi.Views{Groups: b.groups.Directory, Rollouts: b.groups.Statuses, Accounts: b.accountRegistry,
 			FindFreeze: b.freezes.Lookup, RolloutURL: b.cfg.Admin.RolloutURL,
 			ListMissed: (&deckapi.BehindIndex{Monitor: b.groups.Monitor, DesiredState: b.groups.Desired}).List},
@@ -52,4 +56,17 @@ func (b *Bridge) pluginRemoteAuth() *plugin.RemoteAuth {
 func (b *Bridge) groupRunner() call.Runner {
 	return annotations.Guard{Next: operations.FreezeGuard{GroupRunner: b.groups, Router: b.countingRunner,
 		Freezes: b.freezes}, IsGroup: b.groups.Directory.IsGroup}
+}
+
+// usesRightDatabase reports whether the database has accounts or Clouddriver's cache. Any other database is a new
+// installation only once Clouddriver has created its tables there. In polling mode, Clouddriver has no such tables.
+func (b *Bridge) usesRightDatabase(ctx context.Context) bool {
+	if b.cfg.Cache.IsPolling() {
+		return true
+	}
+	accounts, isLoaded := b.accountRegistry.ListWithoutSessions()
+	if !isLoaded {
+		return false
+	}
+	return len(accounts) > 0 || b.store.HasTemplates(ctx)
 }

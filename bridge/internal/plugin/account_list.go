@@ -14,6 +14,8 @@ type accountList struct {
 	opts *Options
 	// request has the types of messages that the plugin supports.
 	request *clouddriverv1.WatchAccountsRequest
+	// isUnverified keeps the list incomplete, because its accounts may come from the wrong database.
+	isUnverified bool
 
 	// sourceRevision is the argument for the next call of Accounts.ListChanges.
 	sourceRevision uint64
@@ -80,7 +82,7 @@ func (l *accountList) nextMessage(hasChanged bool,
 // and the list is marked incomplete, so that the plugin keeps its definition.
 func (l *accountList) applyChanges(changes call.AccountChanges, delta *clouddriverv1.WatchAccountsResponse) {
 	l.sourceRevision = changes.Revision
-	l.isComplete = changes.IsComplete
+	l.isComplete = changes.IsComplete && !l.isUnverified
 
 	isListed := make(map[string]bool, len(changes.Accounts))
 	for _, a := range changes.Accounts {

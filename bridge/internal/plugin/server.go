@@ -71,6 +71,9 @@ type Options struct {
 	DeckViews     DeckViews
 	// Prefetcher may be nil.
 	Prefetcher *prefetch.Prefetcher
+	// UsesRightDatabase reports whether the accounts are known to come from the database of Clouddriver's installation.
+	// Until it has returned true once, no account list is complete. It may be nil.
+	UsesRightDatabase func(context.Context) bool
 	// IsGroup reports whether an account is a group.
 	IsGroup func(account string) bool
 	// RolloutURL returns the address of a rollout in the console, or "".
@@ -124,6 +127,7 @@ type Server struct {
 	outdatedPlugins  chan struct{} // holds at most one notification; see OutdatedPlugins
 	rejectedRequests prometheus.Counter
 	noKeepAlives     atomic.Bool
+	hasRightDatabase atomic.Bool
 }
 
 var _ clouddriverv1connect.ClouddriverServiceHandler = (*Server)(nil)

@@ -29,7 +29,9 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 	for hasChanged := true; ; {
 		// Get the channels before reading the list, so that no change is missed.
 		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.AccountSelectionChanged()
-		list, err := accounts.nextMessage(hasChanged, s.accountSelection())
+		wasUnverified := accounts.isUnverified
+		accounts.isUnverified = !s.verifyDatabase(ctx)
+		list, err := accounts.nextMessage(hasChanged || wasUnverified, s.accountSelection())
 		if err != nil {
 			return connect.NewError(connect.CodeInternal, err)
 		}
@@ -57,6 +59,19 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 	}
 }
 
+// verifyDatabase reports whether the absence of an account proves anything. The empty list of a bridge with the wrong
+// database would make Clouddriver serve moved accounts from their old definitions, and evict all agents' rows.
+func (s *Server) verifyDatabase(ctx context.Context) bool {
+	if s.opts.UsesRightDatabase == nil || s.hasRightDatabase.Load() {
+		return true
+	}
+	if !s.opts.UsesRightDatabase(ctx) {
+		return false
+	}
+	s.hasRightDatabase.Store(true)
+	return true
+}
+
 // OutdatedPlugins returns a channel that receives a value after a plugin has connected without the current accounts.
 func (s *Server) OutdatedPlugins() <-chan struct{} { return s.outdatedPlugins }
 
@@ -81,9 +96,10 @@ func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddr
 		}
 	}()
 	defer func() { cancel(nil); <-stopped }()
+	isVerified := s.verifyDatabase(ctx)
 	err := s.opts.Accounts.BlockNewAccounts(ctx, func(deleting []call.Account) error {
 		all, complete := s.opts.Accounts.List()
-		response := &clouddriverv1.HoldNewAccountsResponse{Complete: complete}
+		response := &clouddriverv1.HoldNewAccountsResponse{Complete: complete && isVerified}
 		for _, a := range slices.Concat(all, deleting) {
 			m := &clouddriverv1.Account{Name: a.Declaration.GetName()}
 			m.Types, m.CachingAgents = cacheTypesAndAgents(a)

@@ -205,6 +205,16 @@ func (s *Store) WaitForTemplates(ctx context.Context) error {
 		s.checkTemplates)
 }
 
+// templateCheckTimeout limits HasTemplates, whose callers must respond to Clouddriver.
+const templateCheckTimeout = 3 * time.Second
+
+// HasTemplates reports whether Clouddriver is known to have created and migrated the templates of its cache tables.
+func (s *Store) HasTemplates(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, templateCheckTimeout)
+	defer cancel()
+	return s.checkTemplates(ctx) == nil
+}
+
 // checkTemplates returns ErrNoTable if Clouddriver has not finished creating and migrating the template tables, from
 // which cache tables are created.
 func (s *Store) checkTemplates(ctx context.Context) error {
