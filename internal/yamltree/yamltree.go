@@ -85,3 +85,13 @@ func Lookup(mapping *yaml.Node, path ...string) (found *MappingEntry) {
 	}
 	return found
 }
+
+// KeyForMessage returns a key as an error may quote it. Without a space after the colon, as in "{dsn:user:password}",
+// the value is part of the key, so KeyForMessage omits everything after a separator.
+func KeyForMessage(key string) string {
+	end := strings.IndexAny(key, ":= ")
+	if end < 0 || end == len(key)-1 {
+		return key
+	}
+	return key[:end+1] + "…"
+}

@@ -179,3 +179,10 @@ func TestLoad_ReadsVaultEnvironment(t *testing.T) {
 		delete(e.variables, "VAULT_"+name)
 	}
 }
+
+func TestLoad_DoesNotQuoteAValueThatRunsIntoItsKey(t *testing.T) {
+	_, err := newFixture(t).load("clouddriver: {auth: {token:flt_0123456789}}")
+	if message := fmt.Sprint(err); !strings.Contains(message, "auth.token:") || strings.Contains(message, "0123") {
+		t.Errorf("got %s, want the key without the token", message)
+	}
+}

@@ -65,7 +65,8 @@ func (t *configTree) validateMapping(n *yaml.Node, known map[string]keySpec, pat
 		name, value := *entry.Key, entry.Value
 		canonical, k, ok := lookupKey(known, name.Value)
 		if !ok {
-			t.addProblem(account, &name, "", unknownKeyMessage(joinPath(path, name.Value), name.Value, known, path))
+			key := yamltree.KeyForMessage(name.Value)
+			t.addProblem(account, &name, "", unknownKeyMessage(joinPath(path, key), key, known, path))
 			continue
 		}
 		if yamltree.IsNull(value) {

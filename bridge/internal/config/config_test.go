@@ -351,3 +351,10 @@ func TestLoadDatabase_TranslatesAJDBCURL(t *testing.T) {
 		}
 	}
 }
+
+func TestParse_DoesNotQuoteAValueThatRunsIntoItsKey(t *testing.T) {
+	_, err := parseWithEnv("database: {dsn:user:hunter2@tcp(db)/clouddriver}\n", nil)
+	if err == nil || !strings.Contains(err.Error(), "database.dsn:") || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("got %v, want the key without the password", err)
+	}
+}

@@ -156,7 +156,7 @@ func (r *decoder) decodeMappingWithAliases(n *yaml.Node, path string, fields fie
 			decode(fullPath, value)
 			return
 		}
-		r.addProblem(name, fullPath,
+		r.addProblem(name, strings.TrimSuffix(fullPath, key)+yamltree.KeyForMessage(key),
 			"unknown setting (valid settings: %s)%s", strings.Join(validKeys, ", "), suggestField(key, validKeys))
 	})
 }

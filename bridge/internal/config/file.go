@@ -38,7 +38,7 @@ func (r *decoder) decodeSection(n *yaml.Node, path string) {
 			r.decodeSetting(findKey(fullPath), value)
 		case r.noteRemovedKey(name, fullPath):
 		default:
-			r.addProblem(name, fullPath, "unknown setting%s", suggestKey(fullPath))
+			r.addProblem(name, yamltree.KeyForMessage(fullPath), "unknown setting%s", suggestKey(fullPath))
 		}
 	})
 }
