@@ -38,6 +38,8 @@ type finding struct {
 	// since is when the cause began. The zero time means unknown, and results in an age of zero.
 	since     time.Time
 	transient bool
+	// lastFailedAt is the last attempt of something that the kubelet retries with a backoff. It is zero otherwise.
+	lastFailedAt time.Time
 	// waiting is set if the cause can end without a change of the workload, although Kubernetes is not resolving it.
 	waiting bool
 	// isExit is set if the cause is that a container has exited.
@@ -65,6 +67,9 @@ func (s *Snapshot) Causes(now time.Time) []Cause {
 				// The creation time is from the API server's clock, and most other times are from the node's clock.
 				f.since = latest(f.since, pod.CreationTimestamp.Time)
 			}
+			if s.isFromBeforeChange(f, pod, now) {
+				f.transient = true
+			}
 			if !s.hasCurrentRevision(pod) {
 				f.message = "a pod of an older revision blocks the update until it is ready or deleted: " + f.message
 				f.transient = true
@@ -73,6 +78,15 @@ func (s *Snapshot) Causes(now time.Time) []Cause {
 		}
 	}
 	return mostUrgentCauses(mergeFindings(findings, now))
+}
+
+// isFromBeforeChange reports whether the kubelet has not retried a failure since the reader's change. That change, such
+// as a corrected ConfigMap, may have fixed the cause.
+func (s *Snapshot) isFromBeforeChange(f finding, pod *corev1.Pod, now time.Time) bool {
+	if s.ChangeAge == 0 || f.lastFailedAt.IsZero() {
+		return false
+	}
+	return now.Sub(latest(f.lastFailedAt, pod.CreationTimestamp.Time)) > s.ChangeAge
 }
 
 func (s *Snapshot) podFindings(pod *corev1.Pod, now time.Time) []finding {

@@ -249,6 +249,7 @@ type testCase struct {
 	objects          []any
 	eventsDenied     bool
 	waitsForEveryPod bool
+	changeAge        time.Duration
 	now              int
 	// want has one line for each cause, as formatCause prints it.
 	want string
@@ -263,6 +264,7 @@ func (c testCase) causes(t *testing.T) []Cause {
 		return nil
 	}
 	s.WaitsForEveryPod = c.waitsForEveryPod
+	s.ChangeAge = c.changeAge
 	events := map[types.UID][]*corev1.Event{}
 	for _, object := range c.objects[1:] {
 		switch o := object.(type) {

@@ -54,6 +54,7 @@ func (c container) imageFinding(waiting *corev1.ContainerStateWaiting) *finding 
 		since:     c.waitingSince(failures, image.withReason("Pulled").newest().lastSeenAt),
 		waiting:   registryOutagePattern.MatchString(reason),
 	}
+	f.lastFailedAt = pullErrors.newest().lastSeenAt
 	// The status keeps the last error for as long as the next pull takes.
 	retry := image.withReason("Pulling").newest().lastSeenAt
 	f.transient = len(failures) > 0 && retry.After(pullErrors.newest().lastSeenAt) &&

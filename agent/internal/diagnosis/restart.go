@@ -25,6 +25,8 @@ const (
 
 	// briefRunPeriod is how long a container can run between two backoffs without a sign of recovery.
 	briefRunPeriod = 5 * time.Second
+	// minPlannedRunPeriod distinguishes a worker from a container whose command returns right away.
+	minPlannedRunPeriod = 10 * time.Second
 	// recoveryPeriod is how much longer than its previous run a container must run to count as recovered.
 	recoveryPeriod = 10 * time.Second
 	// stableRunPeriod is how long a container must have run for its exit not to be part of a crash loop. After several
@@ -107,12 +109,13 @@ func (c container) previousExit() *corev1.ContainerStateTerminated {
 		StartedAt: metav1.NewTime(running.StartedAt.Add(-run.Round(time.Second)))}
 }
 
-// recentExit returns the previous exit if it ended a run that is short enough for a crash loop, and otherwise nil.
+// recentExit returns the previous exit if it can be part of a crash loop, and otherwise nil.
 func (c container) recentExit() *corev1.ContainerStateTerminated {
-	if exit := c.previousExit(); exit != nil && !c.isStableRun(runDuration(exit)) {
-		return exit
+	exit := c.previousExit()
+	if exit == nil || c.isStableRun(runDuration(exit)) || c.isPlannedExit(exit) {
+		return nil
 	}
-	return nil
+	return exit
 }
 
 // restartFinding describes a container that the kubelet restarts after exit. A single exit is transient.
@@ -123,7 +126,15 @@ func (c container) restartFinding(exit *corev1.ContainerStateTerminated) *findin
 	}
 	f := c.describeExit(exit, message)
 	f.since, f.transient = c.firstExitTime(exit), c.status.RestartCount == 0
+	f.lastFailedAt = exit.FinishedAt.Time
+	f.waiting = c.isPlannedExit(exit)
 	return f
+}
+
+// isPlannedExit reports whether a container has ended its work by itself, like a worker with a maximum lifetime.
+func (c container) isPlannedExit(exit *corev1.ContainerStateTerminated) bool {
+	isSuccess := exit.ExitCode == 0 && exit.Reason == "Completed"
+	return isSuccess && runDuration(exit) >= minPlannedRunPeriod && c.probeThatCausedExit(exit) == ""
 }
 
 // describeExit returns the finding for an exit, without its age. crashMessage is used if the process exited by itself.

@@ -30,6 +30,8 @@ const (
 type Snapshot struct {
 	// WaitsForEveryPod makes each young container wait, even if the same container has stayed up in another pod.
 	WaitsForEveryPod bool
+	// ChangeAge is the time since the reader's last change, or zero if the reader has changed nothing.
+	ChangeAge time.Duration
 
 	workload metav1.Object
 	// isReady and hasFailed are set if the workload's own status is healthy or has failed.

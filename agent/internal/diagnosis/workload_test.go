@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -215,6 +216,42 @@ func TestCauses_DistinguishWaitingFromBroken(t *testing.T) {
 		causes := testCase{objects: c.objects, now: 600}.causes(t)
 		if len(causes) != 1 || causes[0].Transient || causes[0].Waiting != c.isWaiting {
 			t.Errorf("%s: got %v, want one persistent cause with waiting: %t", name, causes, c.isWaiting)
+		}
+	}
+}
+
+func TestCauses_CountAFailureOnlyIfItFollowsTheChange(t *testing.T) {
+	crashed := []any{barePod(lastExit(6, "Error", 1, 499, 500), backOff("5m0s"))}
+	notPulled := []any{barePod(waiting("ImagePullBackOff", "not found")),
+		appEvent("Failed", `Failed to pull image "`+testImage+`": not found`, 1, 500)}
+	for _, objects := range [][]any{crashed, notPulled} {
+		for changeAge, isTransient := range map[time.Duration]bool{0: false, time.Minute: true, 2 * time.Minute: false} {
+			causes := testCase{objects: objects, now: 600, changeAge: changeAge}.causes(t)
+			if len(causes) != 1 || causes[0].Transient != isTransient {
+				t.Errorf("%s after the change: got %v, want one cause with transient: %t", changeAge, causes, isTransient)
+			}
+		}
+	}
+}
+
+func TestCauses_AllowAWorkerToExitByDesign(t *testing.T) {
+	finishedWork := lastExit(3, "Completed", 0, 500, 545)
+	worker := barePod(withProbe(readinessProbe), finishedWork, running(590), ready)
+	if causes := (testCase{objects: []any{worker}, now: 600}).causes(t); len(causes) > 0 {
+		t.Errorf("a ready worker has the causes %v", causes)
+	}
+
+	for name, c := range map[string]struct {
+		exit      podOption
+		isWaiting bool
+	}{
+		"after its work": {finishedWork, true},
+		"immediately":    {lastExit(3, "Completed", 0, 544, 545), false},
+		"with a failure": {lastExit(3, "Error", 1, 500, 545), false},
+	} {
+		causes := testCase{objects: []any{barePod(c.exit, backOff("1m20s"))}, now: 600}.causes(t)
+		if len(causes) != 1 || causes[0].Waiting != c.isWaiting {
+			t.Errorf("exit %s: got %v, want one cause with waiting: %t", name, causes, c.isWaiting)
 		}
 	}
 }

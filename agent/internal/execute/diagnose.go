@@ -53,6 +53,7 @@ func (r *execution) diagnose(object map[string]any, namespace string, logLines u
 		return
 	}
 	snapshot.WaitsForEveryPod = time.Since(r.stage.waitingSince) < everyPodPeriod
+	snapshot.ChangeAge = r.stage.changeAge()
 	timeout := r.diagnoseTimeout
 	if snapshot.NeedsConfirmation() {
 		timeout *= confirmationTimeoutFactor

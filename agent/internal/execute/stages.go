@@ -42,6 +42,14 @@ type trackedStage struct {
 	hasOnlyRead bool
 }
 
+// changeAge returns the time since the stage's last change, or zero if it has made none.
+func (s trackedStage) changeAge() time.Duration {
+	if s.hasOnlyRead || s.waitingSince.IsZero() {
+		return 0
+	}
+	return time.Since(s.waitingSince)
+}
+
 // observe records a change by a caller, or a read if change is nil. It returns the caller's stage, or the zero value
 // for a caller outside a pipeline.
 func (t *stageTracker) observe(caller *linkv1.Caller, change *linkv1.Operation) trackedStage {
