@@ -1,9 +1,8 @@
 package group
 
 import (
+	"strings"
 	"testing"
-
-	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 )
 
 // This file tests the undos that find no member to change.
@@ -60,31 +59,41 @@ func TestUndo_KeepsExpiredReleaseAfterOwnRejectedDeploy(t *testing.T) {
 }
 
 func TestUndo_ExplainsHowToWithdrawReleaseBeforeFailedFix(t *testing.T) {
-	for name, followAdvice := range map[string]func(t *testing.T, w *fixture, rolloutID string){
-		"two revisions": func(t *testing.T, w *fixture, _ string) { w.mustRollOut(t, w.undoStage(2)) },
-		"a rollback": func(t *testing.T, w *fixture, rolloutID string) {
-			expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: rolloutID}), "rolled back 3 of 3")
-		},
+	for name, advised := range map[string]func(*fixture) *stage{
+		"two revisions":     func(w *fixture) *stage { return w.undoStage(2) },
+		"a revision number": func(*fixture) *stage { return newStage("UndoRollout", undoWebTo(1)) },
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.release(t, "1")
-			bad := deployStage(applyWeb("bad"))
-			w.mustRollOut(t, bad)
+			w.release(t, "1", "bad")
 			w.failAndRollBack(t)
 
 			expectText(t, w.rollOut(t, w.undoStage(1)), nothingToUndo, "increase the number of revisions",
-				"fairlead group rollback shops "+bad.id)
-			followAdvice(t, w, bad.id)
+				"--to-revision")
+			w.mustRollOut(t, advised(w))
 			w.expect(t, webKey, "1 1 1", imageField)
 		})
 	}
+}
+
+// A rollback of the first release would delete the workload.
+func TestUndo_DoesNotAdviseWithdrawingFirstRelease(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.release(t, "1")
+		w.failAndRollBack(t)
+
+		problem := w.rollOut(t, newStage("UndoRollout", undoWeb()))
+		expectText(t, problem, nothingToUndo, "no release to return to")
+		if strings.Contains(problem, "group rollback") || strings.Contains(problem, "number of revisions") {
+			t.Errorf("the error advises going further back: %s", problem)
+		}
+	})
 }
 
 func TestUndo_ExplainsHowToGoFurtherBackAfterUndo(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.release(t, "1", "2", "3")
 		w.mustRollOut(t, w.undoStage(1))
-		expectText(t, w.rollOut(t, w.undoStage(1)), nothingToUndo, "set the number of an earlier revision")
+		expectText(t, w.rollOut(t, w.undoStage(1)), nothingToUndo, "--to-revision")
 		w.mustRollOut(t, newStage("UndoRollout", undoWebTo(1)))
 		w.expect(t, webKey, "1 1 1", imageField)
 	})

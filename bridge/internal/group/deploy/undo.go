@@ -204,8 +204,8 @@ func (c *coordinator) describeUndo(p history.UndoPlan, returnedCount int) (notes
 		return nil // The error explains the result.
 	}
 
-	notes = append(notes, fmt.Sprintf("%snothing was rolled back, because no cluster runs a release of %s that is "+
-		"newer than %s. To go further back, increase the number of revisions", prefix, c.undo.workload, p.Target))
+	notes = append(notes, fmt.Sprintf("%snothing was rolled back: the target is %s, and no cluster runs a newer "+
+		"release of %s", prefix, p.Target, c.undo.workload))
 	for _, warning := range c.undo.warnings() {
 		notes = append(notes, prefix+warning)
 	}

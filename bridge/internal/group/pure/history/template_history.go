@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
@@ -134,7 +133,7 @@ func (h *TemplateHistory) addPreviousState(changes []Change) {
 // findOutsideRelease returns the templates that no rollout explains as a release, or nil. Every member that had the
 // workload must run such a template, apart from a minority whose fingerprints are nil or missing.
 func (h *TemplateHistory) findOutsideRelease(running map[string]*kube.Fingerprint) *templateRelease {
-	r := newOutsideRelease("the release that no recorded rollout deployed")
+	r := newOutsideRelease("a release without a recorded rollout")
 	for member, f := range running {
 		if h.findRelease(member, f) == nil {
 			r.add(member, f)
@@ -249,9 +248,7 @@ func (h *TemplateHistory) findBases(e *Event, written []Change) map[string]templ
 func (h *TemplateHistory) addSuccess(e *Event, written []Change) {
 	bases := h.findBases(e, written)
 	if !h.latest().isRepeatedBy(written) {
-		r := newTemplateRelease(e.Description)
-		r.rollbackCommand = rollback.Command(e.Group, e.ID)
-		h.standing = append(h.standing, r)
+		h.standing = append(h.standing, newTemplateRelease(e.Description))
 	}
 	h.latest().addBases(bases)
 	h.deliver(h.latest(), written)
@@ -316,7 +313,6 @@ func (h *TemplateHistory) addUndo(e *Event, written []Change) {
 	}
 	h.stepsTaken = max(h.stepsTaken, e.UndoReleasesBack) // The undo may have passed unknown releases.
 	h.stepsTakenBy[e.Stage] = true
-	h.latest().rollbackCommand = "" // A rollback keeps what a later rollout has written.
 
 	h.deliver(h.latest(), applied)
 	for _, c := range applied {

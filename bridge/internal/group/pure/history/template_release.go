@@ -12,8 +12,6 @@ import (
 type templateRelease struct {
 	// name describes the release in a message.
 	name string
-	// rollbackCommand rolls back the rollout that started the release. It is empty if no rollback can do that.
-	rollbackCommand string
 	// isOutside is true if no recorded rollout started the release, so that unknown releases can precede it.
 	isOutside bool
 	// isDisputed has the members that ran something else than comparable members during an outside release, so that

@@ -54,8 +54,8 @@ type UndoPlan struct {
 	// Problem is set if no member takes part, and the undo must fail for that reason.
 	Problem rollout.Problem
 
-	// rollbackCommand withdraws the target. It can be empty.
-	rollbackCommand string
+	// isFirstRelease is true if no release precedes the target.
+	isFirstRelease bool
 }
 
 // PlanUndo returns the plan for an undo. It can add an outside release to the history.
@@ -93,13 +93,15 @@ func (h *TemplateHistory) addLiveState(members map[string]LiveWorkload) {
 	}
 }
 
+// describeNothingToUndo never suggests a rollback, which deletes the objects that the target's rollout has created.
 func (p UndoPlan) describeNothingToUndo() rollout.Problem {
-	alternative := "set the number of an earlier revision"
-	if p.rollbackCommand != "" {
-		alternative = `run "` + p.rollbackCommand + `"`
+	advice := "To withdraw that release too, increase the number of revisions in the stage, " +
+		"or use --to-revision in the CLI"
+	if p.isFirstRelease {
+		advice = "There is no release to return to before that one (" + deployInstead + ")"
 	}
-	return rollout.Problemf(reasoncode.RolledBack, "there is nothing to undo: no cluster runs a newer release than %s. "+
-		"To withdraw that release too, increase the number of revisions, or %s", p.Target, alternative)
+	return rollout.Problemf(reasoncode.RolledBack,
+		"there is nothing to undo: the target is %s, and no cluster runs a newer release. %s", p.Target, advice)
 }
 
 // skipMembersWithoutRevision lets an undo continue without the members that lack its target, such as a new member, if
@@ -134,7 +136,8 @@ func (h *TemplateHistory) planPreviousRelease(u UndoRequest) UndoPlan {
 func (h *TemplateHistory) planRelease(index int, members map[string]LiveWorkload) UndoPlan {
 	target := h.standing[index]
 	withdrawn := slices.Concat(h.withdrawn, h.standing[index+1:])
-	plan := UndoPlan{Target: target.name, Steps: map[string]UndoStep{}, rollbackCommand: target.rollbackCommand}
+	plan := UndoPlan{Target: target.name, Steps: map[string]UndoStep{}}
+	plan.isFirstRelease = index <= 1 && !target.isOutside // Index 0 is the workload's absence.
 	for name, live := range members {
 		received := h.lastReceived[name]
 		hasReceivedWithdrawn := slices.Contains(withdrawn, received)
