@@ -94,7 +94,10 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 	case err != nil:
 		return executionResult{}, err
 	case mustStopOlder:
-		if err := c.sequencer.stopHistoryWriters(ctx); err != nil || hasLivePlans {
+		if err := c.sequencer.stopHistoryWriters(ctx); err != nil {
+			return executionResult{}, err
+		}
+		if err := c.awaitSupersededRollbacks(ctx); err != nil || hasLivePlans {
 			return executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: c.Members}}, err
 		}
 		// Discard the preflight, because the older rollouts may have changed more members since.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/job"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
@@ -13,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -96,6 +98,30 @@ func (u *undoRequest) countReleasesBack(members map[string]history.LiveWorkload)
 	return slices.Min(counts)
 }
 
+// awaitSupersededRollbacks waits for the automatic rollbacks of the rollouts that an undo has stopped. A rollback
+// renumbers the members' revisions, so the undo must not be planned until that rollback has ended.
+func (c *coordinator) awaitSupersededRollbacks(ctx context.Context) error {
+	if c.undo == nil {
+		return nil
+	}
+	timeline, err := c.Journal.LoadTimeline(ctx, c.Spec.Name, c.Members, c.undo.workload)
+	if err != nil {
+		return err
+	}
+
+	for _, e := range timeline.Events {
+		if e.SupersededBy != c.id || !e.HasUnfinishedRollback() {
+			continue
+		}
+		c.reportProgressLine("group " + c.Spec.Name + ": waiting for the automatic rollback of " + e.Description)
+		_, err := c.Reverter.RollBackAutomatically(ctx, e.ID, job.Progress{Group: e.Group, Send: c.onProgress})
+		if err != nil && !revert.IsRejection(err) { // A rejected rollback leaves the members to the undo.
+			return err
+		}
+	}
+	return nil
+}
+
 // resolveUndo sets the plans of a new undo. It returns the members that take part, and messages for the caller.
 func (c *coordinator) resolveUndo(ctx context.Context) (members, notes []string, err error) {
 	timeline, err := c.Journal.LoadTimeline(ctx, c.Spec.Name, c.Members, c.undo.workload)
@@ -108,8 +134,8 @@ func (c *coordinator) resolveUndo(ctx context.Context) (members, notes []string,
 	}
 
 	execution := call.CallerOf(ctx).Execution
-	request := history.UndoRequest{Revision: c.undo.revision, Members: live, IsSubstituted: c.Spec.Substitute,
-		Pipeline: journal.PipelineID(execution)}
+	request := history.UndoRequest{ID: c.id, Revision: c.undo.revision, Members: live,
+		IsSubstituted: c.Spec.Substitute, Pipeline: journal.PipelineID(execution)}
 	request.Stage, _ = journal.SplitExecutionHeader(store.TruncateExecutionHeader(execution))
 	if request.Revision == 0 {
 		request.ReleasesBack = c.undo.countReleasesBack(live)
@@ -204,8 +230,12 @@ func (c *coordinator) describeUndo(p history.UndoPlan, returnedCount int) (notes
 		return nil // The error explains the result.
 	}
 
-	notes = append(notes, fmt.Sprintf("%snothing was rolled back: the target is %s, and no cluster runs a newer "+
-		"release of %s", prefix, p.Target, c.undo.workload))
+	result := "nothing was rolled back"
+	if p.HasStoppedRelease {
+		result = "the undo stopped the running release, and needed no further change"
+	}
+	notes = append(notes, fmt.Sprintf("%s%s: the target is %s, and no cluster runs a newer release of %s", prefix,
+		result, p.Target, c.undo.workload))
 	for _, warning := range c.undo.warnings() {
 		notes = append(notes, prefix+warning)
 	}

@@ -124,7 +124,7 @@ func (rv *Reverter) awaitRollback(ctx context.Context, req rollbackRequest) (*ro
 			return report, nil
 		case err == nil || errors.Is(err, journal.ErrTakenOver):
 			lastSuccess = time.Now()
-		case isRejection(err) || req.DryRun:
+		case IsRejection(err) || req.DryRun:
 			return nil, err
 		case time.Since(lastSuccess) > rollbackRetryTimeout:
 			return nil, err
@@ -136,8 +136,8 @@ func (rv *Reverter) awaitRollback(ctx context.Context, req rollbackRequest) (*ro
 	}
 }
 
-// isRejection reports whether an error means that the rollback must not run, so that a retry cannot succeed.
-func isRejection(err error) bool {
+// IsRejection reports whether an error means that the rollback must not run, so that a retry cannot succeed.
+func IsRejection(err error) bool {
 	return errors.Is(err, ErrCannotRollBack) || errors.Is(err, ErrDatabaseRestored)
 }
 

@@ -31,6 +31,8 @@ type Source struct {
 	MayContinue bool
 	// IsInterruptedSync is true for a sync that has not succeeded only because something interrupted it.
 	IsInterruptedSync bool
+	// SupersededBy is the ID of the newer rollout that has stopped the event, if any.
+	SupersededBy string
 	// Rollback is nil if there is none.
 	Rollback *rollback.Report
 }
@@ -174,6 +176,14 @@ func (e *Event) ChangesVersionOf(key string) bool {
 func (e *Event) awaitsRollback(member string) bool {
 	result := e.rollbacks[member]
 	return e.IsRollbackDue || result.IsWaiting || result.State == rollback.MemberPending
+}
+
+// HasUnfinishedRollback reports whether the event's rollback has yet to start, or is running.
+func (e *Event) HasUnfinishedRollback() bool {
+	if e.Rollback != nil {
+		return e.Rollback.State == rollback.Running
+	}
+	return e.IsRollbackDue && len(e.State.ChangedNames()) > 0
 }
 
 // revertedKeys returns the keys of the objects that the event's rollback has reverted in any member.

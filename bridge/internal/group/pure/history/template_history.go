@@ -20,7 +20,8 @@ type TemplateHistory struct {
 	standing, withdrawn []*templateRelease
 	// stepsTaken counts the releases that were withdrawn since the last successful one. All failures count as one.
 	stepsTaken int
-	// stepsTakenBy has the pipelines of those failures, and the stages of those undos.
+	// stepsTakenBy has the pipelines of those failures, and the stages of those undos. It also has the IDs of
+	// the rollouts that have stopped a release.
 	stepsTakenBy map[string]bool
 
 	// hadWorkload has an entry for each current member. It is true once a rollout other than a sync has found or
@@ -87,6 +88,7 @@ func (h *TemplateHistory) add(e *Event, changes []Change) {
 	}
 	h.addPreviousState(changes)
 
+	isRelease := slices.ContainsFunc(changes, Change.isRelease)
 	written := slices.DeleteFunc(changes, func(c Change) bool { return !c.IsWritten })
 	h.addRestarts(written)
 	switch {
@@ -94,6 +96,9 @@ func (h *TemplateHistory) add(e *Event, changes []Change) {
 		h.addUndo(e, written)
 	case !e.isStanding(), h.repeatsRolledBackRelease(written):
 		h.addFailure(e, written)
+		if isRelease && e.SupersededBy != "" {
+			h.stepsTakenBy[e.SupersededBy] = true
+		}
 	case e.Action == Deploy, slices.ContainsFunc(written, Change.changesVersion):
 		h.addSuccess(e, written)
 	}
@@ -102,6 +107,14 @@ func (h *TemplateHistory) add(e *Event, changes []Change) {
 // changesVersion reports whether a written change may have replaced the pod template, other than by a restart.
 func (c Change) changesVersion() bool {
 	return c.Action != Restart && !isSameTemplate(c.FingerprintBefore, c.FingerprintAfter)
+}
+
+// isRelease reports whether a change has, or would have, replaced the pod template, other than by a restart.
+func (c Change) isRelease() bool {
+	if !c.IsWritten && c.result() == nil {
+		return false // Only the write of a patch shows its result.
+	}
+	return c.Action != Restart && !isSameTemplate(c.FingerprintBefore, c.result())
 }
 
 // result returns the fingerprint after the change, or the prediction of its dry run, or nil.

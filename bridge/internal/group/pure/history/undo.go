@@ -23,6 +23,8 @@ type LiveWorkload struct {
 
 // UndoRequest is an undo on a group.
 type UndoRequest struct {
+	// ID is the ID of the undo's rollout.
+	ID string
 	// Revision is the number of the revision to return to. If it is 0, the undo goes back by ReleasesBack.
 	Revision     int64
 	ReleasesBack int
@@ -53,6 +55,8 @@ type UndoPlan struct {
 	Others []string
 	// Problem is set if no member takes part, and the undo must fail for that reason.
 	Problem rollout.Problem
+	// HasStoppedRelease is true if the undo has withdrawn a running release by stopping its rollout.
+	HasStoppedRelease bool
 
 	// isFirstRelease is true if no release precedes the target.
 	isFirstRelease bool
@@ -62,9 +66,12 @@ type UndoPlan struct {
 //
 // An undo without a change fails, because its caller may mean the release that still runs. Going further back instead
 // would withdraw a good release whenever one pipeline reacts to the failure of another. Only the pipeline that has
-// failed, and the restart of an undo's stage, certainly mean the release that is already withdrawn.
+// failed, the restart of an undo's stage, and the undo that has stopped a release certainly mean the release that is
+// already withdrawn.
 func (h *TemplateHistory) PlanUndo(u UndoRequest) (plan UndoPlan) {
-	hasTakenStep := u.Pipeline != "" && (h.stepsTakenBy[u.Pipeline] || h.stepsTakenBy[u.Stage])
+	hasStoppedRelease := u.ID != "" && h.stepsTakenBy[u.ID]
+	hasPipelineTakenStep := u.Pipeline != "" && (h.stepsTakenBy[u.Pipeline] || h.stepsTakenBy[u.Stage])
+	hasTakenStep := hasStoppedRelease || hasPipelineTakenStep
 	if u.Revision > 0 {
 		plan = h.planRevisionNumber(u)
 	} else {
@@ -74,6 +81,7 @@ func (h *TemplateHistory) PlanUndo(u UndoRequest) (plan UndoPlan) {
 		plan = h.planPreviousRelease(u)
 	}
 
+	plan.HasStoppedRelease = hasStoppedRelease
 	slices.Sort(plan.Others)
 	plan.skipMembersWithoutRevision()
 	if len(plan.Steps) == 0 && !hasTakenStep {
