@@ -40,3 +40,23 @@ func TestUndo_RefusesPatchOfDifferentReleases(t *testing.T) {
 		})
 	}
 }
+
+func TestUndo_CountsRejectedPatchOnlyIfItIsRelease(t *testing.T) {
+	for patch, want := range map[string]string{
+		`merge --patch {"spec":{"replicas":-1}}`:                              "1 1 1",
+		`json --patch [{"op":"replace","path":"/spec/replicas","value":-1}]`:  "1 1 1",
+		`merge --patch {"spec":{"replicas":-1,"template":{"args":["a"]}}}`:    "2 2 2",
+		`json --patch [{"op":"add","path":"/spec/template/args","value":[]}]`: "2 2 2",
+	} {
+		runWithFixture(t, patch, func(t *testing.T, w *fixture) {
+			w.release(t, "1", "2")
+			w.rejectDryRuns("shop-02")
+			s := newStage("Patch", inNamespace("patch deployment web --type "+patch)).inPipeline("release:patch:1")
+			expectText(t, w.rollOut(t, s), "exceeded quota", "nothing was changed")
+			w.intercept = nil
+
+			w.mustRollOut(t, w.undoStage(1).inPipeline("release:undo:1"))
+			w.expect(t, webKey, want, imageField)
+		})
+	}
+}

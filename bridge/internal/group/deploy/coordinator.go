@@ -141,6 +141,7 @@ func (c *coordinator) prepareMachine(ctx context.Context) (m *rollout.Machine, n
 	for _, account := range members {
 		c.tracker.recordClaims(account.Name, c.tracker.memberDetail(account.Name))
 	}
+	c.tracker.detail.KeepsPodTemplates = c.keepsPodTemplates()
 	if m = c.newMachine(ctx, members); problem.ReasonCode != "" {
 		m.Reject(problem)
 	}

@@ -197,6 +197,13 @@ func (f *revisionFinder) runsPods(cluster readiness.Cluster, member string, step
 	return plan.HasPodTemplate(object) && policy.ShouldWaitFor(object) && !readiness.IsScaledToZero(object)
 }
 
+// keepsPodTemplates reports whether the plans have steps, and all of them are patches outside pod templates.
+func (r *rolloutRequest) keepsPodTemplates() bool {
+	isOutside := func(_ string, step plan.Step) bool { return step.IsPatchOutsidePodTemplate() }
+	mayChange := func(_ string, step plan.Step) bool { return !step.IsPatchOutsidePodTemplate() }
+	return r.HasStep(isOutside) && !r.HasStep(mayChange)
+}
+
 // startsRevision reports whether a step may start pods that differ from the running pods.
 func startsRevision(step plan.Step, o *objectDiff) bool {
 	switch {

@@ -60,8 +60,8 @@ func (r *Record) Event(report *rollback.Report) *history.Event {
 	e := &history.Event{Source: newSource(r.Row, report), State: r.State, Claims: r.Detail.ClaimedObjects,
 		Details: r.Detail.Members, Selection: r.Detail.Selection, ChangedAnything: r.ChangedAnything(),
 		ChangesManifests: r.Detail.ObjectsMarkedOutdated,
-		UndoReleasesBack: r.Detail.UndoReleasesBack,
-		IsRollbackDue:    report == nil && r.Detail.AutoRollback && NeedsRollback(r.Row)}
+		UndoReleasesBack: r.Detail.UndoReleasesBack, KeepsPodTemplates: r.Detail.KeepsPodTemplates,
+		IsRollbackDue: report == nil && r.Detail.AutoRollback && NeedsRollback(r.Row)}
 	if r.Summary.State == nil { // Release 0.2.0 stored the rollout.
 		e.Claims, e.Details = map[string]string{KeysOf("", r.Row.Target): ""}, nil
 	}

@@ -56,6 +56,9 @@ type Detail struct {
 	Members        map[string]*history.MemberDetail `json:"members,omitempty"`
 	// NewRevisions is the set of keys of the workloads that get a new pod template in any member.
 	NewRevisions map[string]bool `json:"newRevisions,omitempty"`
+	// KeepsPodTemplates is true if the plans have only patches outside pod templates. A rejected patch has no
+	// fingerprints that show this. Release 0.6.0 did not store it.
+	KeepsPodTemplates bool `json:"keepsPodTemplates,omitempty"`
 	// Values holds the values that the rollout started with. It is nil if the rollout does not substitute.
 	Values *substitution.Snapshot `json:"values,omitempty"`
 	// Selection is nil unless the rollout has a dynamic target.

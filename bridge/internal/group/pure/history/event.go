@@ -65,6 +65,8 @@ type Event struct {
 	Selection *Selection
 	// UndoReleasesBack is the number of releases that an undo goes back, or 0 if that is unknown.
 	UndoReleasesBack int
+	// KeepsPodTemplates is true if the event is known to patch only fields outside pod templates.
+	KeepsPodTemplates bool
 	// ChangesManifests is true if the event has marked its objects as outdated in the desired state.
 	ChangesManifests bool
 	// ChangedAnything is false for a repeated deploy.

@@ -39,6 +39,7 @@ func (t Timeline) TemplateHistory(group string, members []string) *TemplateHisto
 	for _, e := range slices.Backward(t.Events) {
 		switch {
 		case e.Action.createsNoRevision(), e.isSuccessOfSmallerGroup(group, members):
+		case e.KeepsPodTemplates && !e.isStanding(): // Like a failed scale, such a patch is no failed release.
 		case e.Details == nil:
 			h = newTemplateHistory(members) // The event's templates are unknown, so nothing before it is reliable.
 		default:
