@@ -165,6 +165,7 @@ func TestParse_RejectsUnsupportedInput(t *testing.T) {
 		{"rollout undo deployment/web --revision=1", "", "unknown flag: --revision (for rollout undo)"},
 		{"rollout restart deployment/web --to-revision=1", "", "unknown flag: --to-revision (for rollout restart)"},
 		{"rollout history deployment/web --revision=-1", "", "revision must be a positive integer: -1"},
+		{"rollout undo deployment/web --to-revision=-1", "", "--to-revision must not be negative: -1"},
 		{"rollout history", "", "required resource not specified"},
 		{"rollout pause deployment", "", "a name is required"},
 		{"top", "", "only top pod is supported"},

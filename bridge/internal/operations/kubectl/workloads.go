@@ -172,6 +172,9 @@ func parseRollout(f *flags, arguments []string, _ []byte) (*linkv1.Operation, er
 		return &linkv1.Operation{Operation: &linkv1.Operation_RolloutHistory{RolloutHistory: &linkv1.RolloutHistory{
 			Kind: kind, Namespace: f.namespace, Name: name, Revision: f.revision}}}, nil
 	case "undo":
+		if f.revision < 0 {
+			return nil, usageErrorf("--to-revision must not be negative: %d", f.revision)
+		}
 		return &linkv1.Operation{Operation: &linkv1.Operation_RolloutUndo{RolloutUndo: &linkv1.RolloutUndo{
 			Kind: kind, Namespace: f.namespace, Name: name, ToRevision: f.revision}}}, nil
 	case "pause":
