@@ -2,6 +2,7 @@ package group
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -63,4 +64,25 @@ func TestUndo_FailsIfStoppedRolloutIsNoRelease(t *testing.T) {
 			expectText(t, <-ended, "superseded")
 		})
 	}
+}
+
+func TestUndo_WithdrawsReleaseThatItStopsBeforeAnyChange(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.release(t, "1", "2")
+		s := deployStage(applyWeb("3"))
+		var isDelayed atomic.Bool
+		w.intercept = func(string, *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			isRecorded := false
+			w.withLock(func() { _, isRecorded = w.journal[s.id] })
+			if isRecorded && !isDelayed.Swap(true) {
+				time.Sleep(15 * time.Second) // Delay the read that precedes the change of the canary.
+			}
+			return nil, "", nil
+		}
+		ended := w.start(t, s)
+
+		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
+		expectText(t, <-ended, "superseded", "nothing was changed")
+		w.expect(t, webKey, "2 2 2", imageField)
+	})
 }

@@ -124,7 +124,7 @@ func (c *coordinator) awaitSupersededRollbacks(ctx context.Context) error {
 
 // resolveUndo sets the plans of a new undo. It returns the members that take part, and messages for the caller.
 func (c *coordinator) resolveUndo(ctx context.Context) (members, notes []string, err error) {
-	timeline, err := c.Journal.LoadTimeline(ctx, c.Spec.Name, c.Members, c.undo.workload)
+	timeline, err := c.Journal.LoadUndoTimeline(ctx, c.Spec.Name, c.Members, c.undo.workload, c.id)
 	if err != nil {
 		return nil, nil, err
 	}

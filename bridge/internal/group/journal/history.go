@@ -184,11 +184,22 @@ func (j *Journal) VisitRollouts(ctx context.Context, group string, objects []his
 // that its deploy changed nothing, and does not undo an earlier, successful deploy.
 func (j *Journal) LoadTimeline(ctx context.Context, group string, members []string,
 	ref kube.Ref) (history.Timeline, error) {
+	return j.LoadUndoTimeline(ctx, group, members, ref, "")
+}
+
+// LoadUndoTimeline is like LoadTimeline, but also includes the releases that an undo has stopped before their first
+// wave. That undo would otherwise withdraw a second release.
+func (j *Journal) LoadUndoTimeline(ctx context.Context, group string, members []string, ref kube.Ref,
+	undoID string) (history.Timeline, error) {
 	t, pipeline := history.Timeline{Object: history.Object{Ref: ref}}, PipelineID(call.CallerOf(ctx).Execution)
 	isInMember := func(c history.Change) bool { return slices.Contains(members, c.Member.Name) }
 	err := j.VisitRollouts(ctx, group, []history.Object{t.Object}, func(e *history.Event) {
-		if (e.Outcome != rollout.Rejected || pipeline != "" && e.Pipeline == pipeline) &&
-			slices.ContainsFunc(e.Changes(t.Object), isInMember) {
+		changes := e.Changes(t.Object)
+		isInPipeline := pipeline != "" && e.Pipeline == pipeline
+		isStoppedByUndo := undoID != "" && e.SupersededBy == undoID
+		isStoppedRelease := isStoppedByUndo && slices.ContainsFunc(changes, history.Change.IsRelease)
+		isVisible := e.Outcome != rollout.Rejected || isInPipeline || isStoppedRelease
+		if isVisible && slices.ContainsFunc(changes, isInMember) {
 			t.Events = append(t.Events, e)
 		}
 	})

@@ -89,7 +89,7 @@ func (h *TemplateHistory) add(e *Event, changes []Change) {
 	}
 	h.addPreviousState(changes)
 
-	isRelease := slices.ContainsFunc(changes, Change.isRelease)
+	isRelease := slices.ContainsFunc(changes, Change.IsRelease)
 	written := slices.DeleteFunc(changes, func(c Change) bool { return !c.IsWritten })
 	h.addRestarts(written)
 	switch {
@@ -110,8 +110,8 @@ func (c Change) changesVersion() bool {
 	return c.Action != Restart && !isSameTemplate(c.FingerprintBefore, c.FingerprintAfter)
 }
 
-// isRelease reports whether a change has, or would have, replaced the pod template, other than by a restart.
-func (c Change) isRelease() bool {
+// IsRelease reports whether a change has, or would have, replaced the pod template, other than by a restart.
+func (c Change) IsRelease() bool {
 	if !c.IsWritten && c.result() == nil {
 		return false // Only the write of a patch shows its result.
 	}
