@@ -30,7 +30,7 @@ const (
 var maxConcurrentSeeds = flag.Int("concurrent-cases", 16, "how many seeds run at the same time")
 
 // difference is an intended difference: a wrong result of a built-in account that an agent account does not repeat.
-// The manual lists the same ones in docs/reference/health-rules.md.
+// The manual lists them in docs/reference/health-rules.md.
 type difference struct {
 	name string
 	// builtInStatus and builtInError describe the wrong result.

@@ -184,7 +184,7 @@ func addOtherWorkload(p *pipeline) {
 	} else {
 		p.expectSuccess("fix", p.deploy(p.workload(kind, healthyRelease(), spec)))
 	}
-	for range pick(p, 0, 2) {
+	if pick(p, false, true) { // A second restart would fail on the built-in account whenever it is in the same second.
 		p.expectSuccess("restart", p.restart(manifestName))
 	}
 }

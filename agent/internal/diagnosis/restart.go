@@ -131,7 +131,7 @@ func (c container) restartFinding(exit *corev1.ContainerStateTerminated) *findin
 	return f
 }
 
-// isPlannedExit reports whether a container has ended its work by itself, like a worker with a maximum lifetime.
+// isPlannedExit reports whether a container has finished its work, like a worker with a maximum lifetime.
 func (c container) isPlannedExit(exit *corev1.ContainerStateTerminated) bool {
 	isSuccess := exit.ExitCode == 0 && exit.Reason == "Completed"
 	return isSuccess && runDuration(exit) >= minPlannedRunPeriod && c.probeThatCausedExit(exit) == ""
