@@ -224,11 +224,12 @@ func TestCauses_CountAFailureOnlyIfItFollowsTheChange(t *testing.T) {
 	crashed := []any{barePod(lastExit(6, "Error", 1, 499, 500), backOff("5m0s"))}
 	notPulled := []any{barePod(waiting("ImagePullBackOff", "not found")),
 		appEvent("Failed", `Failed to pull image "`+testImage+`": not found`, 1, 500)}
+	isTransientByChangeAge := map[time.Duration]bool{0: false, time.Minute: true, 2 * time.Minute: false}
 	for _, objects := range [][]any{crashed, notPulled} {
-		for changeAge, isTransient := range map[time.Duration]bool{0: false, time.Minute: true, 2 * time.Minute: false} {
+		for changeAge, isTransient := range isTransientByChangeAge {
 			causes := testCase{objects: objects, now: 600, changeAge: changeAge}.causes(t)
 			if len(causes) != 1 || causes[0].Transient != isTransient {
-				t.Errorf("%s after the change: got %v, want one cause with transient: %t", changeAge, causes, isTransient)
+				t.Errorf("%s after the change: got %v, want transient: %t", changeAge, causes, isTransient)
 			}
 		}
 	}
