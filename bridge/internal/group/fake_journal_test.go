@@ -154,10 +154,22 @@ func (b *fakeBridge) TakeOverRollout(ctx context.Context, id, before, owner, nam
 }
 
 func (b *fakeBridge) StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error {
+	return b.requestStop(ctx, id, code, reason, "")
+}
+
+func (b *fakeBridge) SupersedeRollout(ctx context.Context, id, newerID, reason string) error {
+	return b.requestStop(ctx, id, reasoncode.Superseded, reason, newerID)
+}
+
+func (b *fakeBridge) requestStop(ctx context.Context, id string, code reasoncode.Code, reason, newerID string) error {
 	return b.query(ctx, "Stop", func() {
-		if r := b.journal[id]; r != nil && r.isUnfinished() {
-			r.StopCode, r.StopReason = cmp.Or(r.StopCode, code), cmp.Or(r.StopReason, truncate.Text(reason, 512))
+		r := b.journal[id]
+		if r == nil || !r.isUnfinished() || r.StopReason != "" {
+			return
 		}
+		r.StopCode = code
+		r.StopReason = truncate.Text(reason, 512)
+		r.SupersededBy = newerID
 	})
 }
 

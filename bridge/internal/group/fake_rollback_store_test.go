@@ -104,6 +104,7 @@ func (b *fakeBridge) ReopenRollback(ctx context.Context, c store.Rollout, previo
 	return b.update(ctx, "Reopen", c.ID, previousOwner, func(r *journalRow) bool {
 		c = fitColumns(c)
 		r.State, r.StopCode, r.StopReason, r.SaveSequence = "running", "", "", 0
+		r.SupersededBy = ""
 		r.Owner, r.Bridge, r.User, r.ExecutionHeader = c.Owner, c.Bridge, c.User, c.ExecutionHeader
 		r.Plan, r.EncryptedDetail = c.Plan, c.EncryptedDetail
 		return true

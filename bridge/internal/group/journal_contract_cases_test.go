@@ -49,6 +49,23 @@ func (c contract) testLongText(ctx context.Context) {
 	c.expect("a")(c.ids(c.PipelineRollouts(ctx, "shops", long)))
 }
 
+func (c contract) testSupersede(ctx context.Context) {
+	superseded := c.create(ctx, "superseded", "running")
+	must.NoError(c.t, c.SupersedeRollout(ctx, superseded.ID, "first", "first reason"))
+	must.NoError(c.t, c.SupersedeRollout(ctx, superseded.ID, "second", "second reason"))
+	superseded.StopCode = reasoncode.Superseded
+	superseded.StopReason = "first reason"
+	superseded.SupersededBy = "first"
+	c.expectStored(ctx, superseded)
+
+	aborted := c.create(ctx, "aborted", "running")
+	must.NoError(c.t, c.StopRollout(ctx, aborted.ID, reasoncode.Aborted, "abort"))
+	must.NoError(c.t, c.SupersedeRollout(ctx, aborted.ID, "first", "first reason"))
+	aborted.StopCode = reasoncode.Aborted
+	aborted.StopReason = "abort"
+	c.expectStored(ctx, aborted)
+}
+
 func (c contract) testSave(ctx context.Context) {
 	r := c.create(ctx, "a", "running")
 	c.advanceHour()

@@ -29,6 +29,7 @@ type contractStore interface {
 	HeartbeatRollout(ctx context.Context, id, owner string) (bool, error)
 	TakeOverRollout(ctx context.Context, id, previousOwner, owner, bridge, state string) (bool, error)
 	StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error
+	SupersedeRollout(ctx context.Context, id, newerID, reason string) error
 	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
 	RecordTaskPolls(ctx context.Context, tasks []string) error
 	RecordPipelinePause(ctx context.Context, id string) error
@@ -75,6 +76,7 @@ func TestRolloutJournal_FakeMatchesStore(t *testing.T) {
 	cases := map[string]func(contract, context.Context){
 		"create": contract.testCreate, "long text": contract.testLongText, "save": contract.testSave,
 		"ownership": contract.testOwnership, "signals": contract.testSignals, "lists": contract.testLists,
+		"supersede":      contract.testSupersede,
 		"listed columns": contract.testListedColumns, "concurrent rollouts": contract.testConcurrentRollouts,
 		"abandoned rollouts": contract.testAbandoned, "previous states": contract.testPreviousStates,
 		"pending rollbacks": contract.testPendingRollbacks, "reopen": contract.testReopen,

@@ -158,6 +158,7 @@ func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "ALTER TABLE fairlead_operation DROP COLUMN objects")
 	d.Exec(t, "ALTER TABLE fairlead_group_change DROP COLUMN target_key")
 	d.Exec(t, "ALTER TABLE fairlead_claim DROP COLUMN handover")
+	d.Exec(t, "ALTER TABLE fairlead_group_change DROP COLUMN superseded_by")
 	s := d.Open(t)
 	s.ReturnMark(agent)
 	expectRestores(t, d, s, 1)

@@ -50,8 +50,8 @@ var (
 	}
 	reopenRollbackStmt = statement{
 		name: "reopen rollback", indexName: "PRIMARY",
-		text: `state = 'running', stop_reason = '', stop_code = NULL, seq = 0, owner = ?, redacted_by = ?, bridge = ?,
- user = ?, execution = ?, plan = ?, detail = ? WHERE id = ? AND owner = ?`,
+		text: `state = 'running', stop_reason = '', stop_code = NULL, superseded_by = NULL, seq = 0, owner = ?,
+ redacted_by = ?, bridge = ?, user = ?, execution = ?, plan = ?, detail = ? WHERE id = ? AND owner = ?`,
 	}
 )
 

@@ -36,6 +36,8 @@ type Rollout struct {
 	StopReason string
 	// StopCode is the code of StopReason. It is empty if an older bridge requested the stop.
 	StopCode reasoncode.Code
+	// SupersededBy is the ID of the newer rollout that has requested the stop, if any. Release 0.6.0 did not store it.
+	SupersededBy string
 	// Queries that list rollouts leave EncryptedCommand, EncryptedOutput and EncryptedDetail nil, unless their
 	// documentation states otherwise.
 	EncryptedCommand, EncryptedOutput, EncryptedDetail []byte
@@ -96,8 +98,18 @@ func (s *Store) SaveRollout(ctx context.Context, r Rollout) (owned bool, err err
 // StopRollout asks the process that runs an unfinished rollout to stop it. If a stop was already requested, the earlier
 // reason is kept.
 func (s *Store) StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error {
-	_, err := s.execDecision(ctx, `UPDATE fairlead_group_change SET stop_code = ?, stop_reason = ?
- WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, string(code), truncate.Text(reason, 512), id)
+	return s.requestStop(ctx, id, code, reason, "")
+}
+
+// SupersedeRollout is like StopRollout, and also records the newer rollout that has requested the stop.
+func (s *Store) SupersedeRollout(ctx context.Context, id, newerID, reason string) error {
+	return s.requestStop(ctx, id, reasoncode.Superseded, reason, newerID)
+}
+
+func (s *Store) requestStop(ctx context.Context, id string, code reasoncode.Code, reason, newerID string) error {
+	_, err := s.execDecision(ctx, `UPDATE fairlead_group_change SET stop_code = ?, stop_reason = ?, superseded_by = ?
+ WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`,
+		string(code), truncate.Text(reason, 512), newerID, id)
 	if err != nil {
 		return fmt.Errorf("cannot stop rollout %s: %w", id, err)
 	}
@@ -203,7 +215,8 @@ func (s *Store) AbandonedRollouts(ctx context.Context, timeout time.Duration) ([
 func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 	args ...any) (list []Rollout, err error) {
 	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves,
- plan, seq, stop_reason, COALESCE(stop_code, ''), `+blobs+`, redacted_by = owner, began, COALESCE(target_key, ''),
+ plan, seq, stop_reason, COALESCE(stop_code, ''), COALESCE(superseded_by, ''),
+ `+blobs+`, redacted_by = owner, began, COALESCE(target_key, ''),
  CAST(`+nowExpression+` AS SIGNED) - began, CAST(`+nowExpression+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
 		func(rows *sql.Rows) error {
 			var r Rollout
@@ -211,7 +224,7 @@ func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 			var redacted bool
 			err := rows.Scan(&r.ID, &r.Group, &r.Verb, &r.Target, &r.User, &r.ExecutionHeader, &r.PipelineExecutionID,
 				&r.TaskID, &r.Bridge, &r.Owner, &r.State, &r.StartedWaveCount, &r.Plan, &r.SaveSequence, &r.StopReason,
-				&r.StopCode, &r.EncryptedCommand, &r.EncryptedOutput,
+				&r.StopCode, &r.SupersededBy, &r.EncryptedCommand, &r.EncryptedOutput,
 				&r.EncryptedDetail, &redacted, &r.StartedAt, &r.TargetKey, &age, &heartbeatAge)
 			if !redacted && redact.MayHaveTouchedSecret(r.Verb, r.Target) {
 				r.Plan = redactPlan(r.Plan)

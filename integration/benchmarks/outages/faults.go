@@ -109,8 +109,8 @@ func (f *fixture) misconfigureBridge(ctx context.Context, repairs *setup.Cleanup
 	return nil
 }
 
-// migrateBehindBackup makes a new bridge repeat migration 56, which adds an index to fairlead_fence, while the
-// transaction of a consistent dump has read that table.
+// migrateBehindBackup makes a new bridge repeat the migrations from 56 on, while the transaction of a consistent dump
+// has read fairlead_fence. Migration 56 adds an index to that table, which Clouddriver's views also read.
 func (f *fixture) migrateBehindBackup(ctx context.Context, repairs *setup.Cleanups) error {
 	if err := f.stopBridge(ctx, repairs); err != nil {
 		return err
@@ -122,7 +122,8 @@ func (f *fixture) migrateBehindBackup(ctx context.Context, repairs *setup.Cleanu
 	}
 	for _, statement := range []string{
 		"DROP INDEX repaired_idx ON fairlead_fence",
-		"DELETE FROM fairlead_schema WHERE version_id = 56",
+		"ALTER TABLE fairlead_group_change DROP COLUMN superseded_by",
+		"DELETE FROM fairlead_schema WHERE version_id >= 56",
 		"START TRANSACTION WITH CONSISTENT SNAPSHOT",
 		"DO (SELECT COUNT(*) FROM fairlead_fence)",
 	} {

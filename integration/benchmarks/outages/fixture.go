@@ -23,7 +23,7 @@ const setupTimeout = 5 * time.Minute
 // builtInEnvironment is the environment of the built-in definitions, by which a response identifies them.
 const builtInEnvironment = "built-in"
 
-// clouddriverState says whether and how Clouddriver starts during a fault.
+// clouddriverState determines whether and how Clouddriver starts during a fault.
 type clouddriverState string
 
 const (

@@ -149,7 +149,7 @@ func (s sequencer) requestStops(ctx context.Context, older []store.Rollout) erro
 		if row.StopReason != "" {
 			continue
 		}
-		if err := s.journal.StopRollout(ctx, row.ID, reasoncode.Superseded, supersededReason(*s.row)); err != nil {
+		if err := s.journal.SupersedeRollout(ctx, row.ID, s.id, supersededReason(*s.row)); err != nil {
 			return err
 		}
 	}
@@ -157,7 +157,7 @@ func (s sequencer) requestStops(ctx context.Context, older []store.Rollout) erro
 }
 
 func supersededReason(row store.Rollout) string {
-	reason := fmt.Sprintf("%s%s (%s %s", journal.SupersededPrefix, row.ID, row.Verb, row.Target)
+	reason := fmt.Sprintf("superseded by the newer rollout %s (%s %s", row.ID, row.Verb, row.Target)
 	if row.User != "" {
 		reason += " by " + row.User
 	}

@@ -30,27 +30,13 @@ const (
 	rolloutPageSize, operationPageSize = 25, 1000
 )
 
-// SupersededPrefix precedes the ID of the newer rollout in the stop reason of a rollout. It is stored, so it never
-// changes.
-const SupersededPrefix = "superseded by the newer rollout "
-
-// supersededBy returns the ID of the rollout that has requested the stop of a row, or "".
-func supersededBy(row store.Rollout) string {
-	rest, isSuperseded := strings.CutPrefix(row.StopReason, SupersededPrefix)
-	if !isSuperseded {
-		return ""
-	}
-	id, _, _ := strings.Cut(rest, " ")
-	return id
-}
-
 func newSource(row store.Rollout, report *rollback.Report) *history.Source {
 	start, r := time.UnixMilli(row.StartedAt), Record{Row: row}
 	stage, _ := SplitExecutionHeader(row.ExecutionHeader)
 	return &history.Source{ID: row.ID, Group: row.Group, Description: Describe(row), Action: history.ActionOf(row.Verb),
 		Outcome: rollout.Outcome(row.State), StartedAt: start, EndedAt: start.Add(row.Age - row.HeartbeatAge),
 		Age: row.Age, HasStarted: row.StartedWaveCount > 0, IsInterruptedSync: IsInterruptedSync(row), Rollback: report,
-		Pipeline: row.PipelineExecutionID, Stage: stage, SupersededBy: supersededBy(row),
+		Pipeline: row.PipelineExecutionID, Stage: stage, SupersededBy: row.SupersededBy,
 		// A rollout without a recent heartbeat can be resumed, unless it has a stop request.
 		MayContinue: r.IsRunning() || row.State == string(rollout.Running) && row.StopReason == ""}
 }

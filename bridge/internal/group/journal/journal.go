@@ -42,6 +42,7 @@ type Store interface {
 	HeartbeatRollout(ctx context.Context, id, owner string) (owned bool, err error)
 	TakeOverRollout(ctx context.Context, id, before, owner, bridge, state string) (owned bool, err error)
 	StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error
+	SupersedeRollout(ctx context.Context, id, newerID, reason string) error
 	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
 	RecordTaskPolls(ctx context.Context, tasks []string) error
 	RecordPipelinePause(ctx context.Context, id string) error
