@@ -70,7 +70,8 @@ func undo(s *sequence, f fault, execution string) {
 	}
 
 	needsChange := slices.ContainsFunc(a.connected, func(n int) bool { return a.before[n].template() != target })
-	if isObvious && (needsChange || mayUndoNothing) {
+	isPermitted := needsChange || mayUndoNothing
+	if isObvious && isPermitted {
 		s.requireSuccess(unambiguousStageSucceeds, a)
 		requireTemplate(s, a, target)
 	}

@@ -138,7 +138,8 @@ func (h *TemplateHistory) addPreviousState(changes []Change) {
 	for _, c := range changes {
 		_, isMember := h.hadWorkload[c.Member.Name]
 		existed := c.FingerprintBefore != nil && c.FingerprintBefore.Exists
-		if isMember && (existed || c.IsInEffect()) {
+		hasWorkload := existed || c.IsInEffect()
+		if isMember && hasWorkload {
 			h.hadWorkload[c.Member.Name] = true
 		}
 	}

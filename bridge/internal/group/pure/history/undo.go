@@ -70,8 +70,7 @@ type UndoPlan struct {
 // already withdrawn.
 func (h *TemplateHistory) PlanUndo(u UndoRequest) (plan UndoPlan) {
 	hasStoppedRelease := u.ID != "" && h.stepsTakenBy[u.ID]
-	hasPipelineTakenStep := u.Pipeline != "" && (h.stepsTakenBy[u.Pipeline] || h.stepsTakenBy[u.Stage])
-	hasTakenStep := hasStoppedRelease || hasPipelineTakenStep
+	hasTakenStep := hasStoppedRelease || h.hasPipelineTakenStep(u)
 	if u.Revision > 0 {
 		plan = h.planRevisionNumber(u)
 	} else {
@@ -88,6 +87,14 @@ func (h *TemplateHistory) PlanUndo(u UndoRequest) (plan UndoPlan) {
 		plan.Problem = plan.describeNothingToUndo()
 	}
 	return plan
+}
+
+// hasPipelineTakenStep reports whether the undo's own pipeline or stage has already withdrawn a release.
+func (h *TemplateHistory) hasPipelineTakenStep(u UndoRequest) bool {
+	if u.Pipeline == "" {
+		return false
+	}
+	return h.stepsTakenBy[u.Pipeline] || h.stepsTakenBy[u.Stage]
 }
 
 // addLiveState adds what the members run now, if that is an outside release.
