@@ -61,8 +61,8 @@ func FindClouddriver(ctx context.Context, version string, progress io.Writer) (C
 	if err != nil {
 		return ClouddriverArtifacts{}, err
 	}
-	java, err := cache.JavaFor(ctx, found.ClassPath)
-	return ClouddriverArtifacts{Java: java, ClassPath: found.ClassPath, ClouddriverMain: found.Main,
+	java, err := cache.JavaFor(ctx, found.ClassPath, found.Main)
+	return ClouddriverArtifacts{Java: java.Program, ClassPath: found.ClassPath, ClouddriverMain: found.Main,
 		Jakarta: found.Generation == build.Jakarta}, err
 }
 

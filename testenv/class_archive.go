@@ -16,7 +16,7 @@ import (
 const archiveTimeout = 5 * time.Minute
 
 // ArchiveClasses starts a Clouddriver once and caches a Java class data archive, which halves the time of later starts.
-// It does nothing if the archive is already cached, or on Java 11, which cannot write one at exit.
+// It does nothing if the archive is already cached, or if Clouddriver targets Java 11, which cannot write one at exit.
 func ArchiveClasses(ctx context.Context, release string) error {
 	cache, err := build.Open()
 	if err != nil {
@@ -26,14 +26,14 @@ func ArchiveClasses(ctx context.Context, release string) error {
 	if err != nil {
 		return err
 	}
-	if build.NeedsJava11(clouddriver.ClassPath) {
-		return nil
-	}
-	java, err := cache.JavaFor(ctx, clouddriver.ClassPath)
+	java, err := cache.JavaFor(ctx, clouddriver.ClassPath, clouddriver.Main)
 	if err != nil {
 		return err
 	}
-	key, err := archiveKey(java, clouddriver)
+	if java.TargetsJava11() {
+		return nil
+	}
+	key, err := archiveKey(java.Program, clouddriver)
 	if err != nil {
 		return err
 	}

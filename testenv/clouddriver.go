@@ -39,7 +39,7 @@ type clouddriverComponent struct {
 	// pluginJar is empty if Clouddriver runs without the plugin. bridgeURL and secretFile identify the bridge's plugin
 	// endpoint.
 	pluginJar, bridgeURL, secretFile string
-	java                             string
+	java                             build.ServiceJava
 	distribution                     *build.Clouddriver
 	// classArchive is an optional class data archive that speeds up the start.
 	classArchive string
@@ -154,7 +154,7 @@ func (c *clouddriverComponent) arguments() string {
 		// Clouddriver also reads the working directory and ~/.spinnaker; both are empty.
 		"-Dspring.config.additional-location=file:" + c.file("config") + "/",
 	}
-	if c.distribution.TargetsJava11() {
+	if c.java.TargetsJava11() {
 		for _, name := range []string{"java.lang", "java.lang.invoke", "java.util", "java.util.concurrent", "sun.net"} {
 			arguments = append(arguments, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
 		}
@@ -215,7 +215,7 @@ func (c *clouddriverComponent) install() (process.Spec, error) {
 	}
 	spec := process.Spec{
 		Name: c.name, Dir: c.file("work"), Log: c.log,
-		Args: []string{c.java, "@" + c.file("java.args")},
+		Args: []string{c.java.Program, "@" + c.file("java.args")},
 		// Clouddriver serves requests about ten seconds before /health reports UP.
 		Health: c.url() + "/credentials",
 	}

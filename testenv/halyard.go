@@ -47,10 +47,10 @@ func (h *Halyard) Start(t testing.TB, env *Env) {
 	if env.Node == nil || env.Node.IsProvided() {
 		t.Fatalf("Halyard requires a node of its own; use NodeCluster, and unset %s", KubeconfigVariable)
 	}
-	java, err := fixture.OpenCache(t).Java17(t.Context())
+	java, err := fixture.OpenCache(t).JavaFor(t.Context(), h.distribution.ClassPath, h.distribution.Main)
 	SkipIfMissing(t, "Java", err)
 	dir := t.TempDir()
-	spec, err := installService("halyard", dir, java, h.distribution, map[string]any{
+	spec, err := installService("halyard", dir, java.Program, h.distribution, map[string]any{
 		"server":                               map[string]any{"address": "127.0.0.1", "port": halyardPort},
 		"grpc.enabled":                         false,
 		"url-handler.trailing-slash.enabled":   false,
@@ -66,7 +66,7 @@ func (h *Halyard) Start(t testing.TB, env *Env) {
 	writeTree(t, filepath.Join(h.Dir, ".boms"), localBOM())
 	writeTree(t, filepath.Dir(h.CLI), map[string]string{"hal": fmt.Sprintf("#!/bin/sh\n"+
 		`exec %s -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp %q com.netflix.spinnaker.halyard.cli.Main "$@"`,
-		strings.Join(env.Node.wrapCommand(strconv.Quote(java)), " "), h.distribution.ClassPath)})
+		strings.Join(env.Node.wrapCommand(strconv.Quote(java.Program)), " "), h.distribution.ClassPath)})
 	path := "PATH=" + filepath.Dir(Program(t, KubectlProgram)) + ":" + os.Getenv("PATH")
 	spec.Args = append([]string{"env", path, "NO_GCE_CHECK=true"}, spec.Args...)
 	health := "http://" + env.Node.Forward(t, loopback(halyardPort)) + "/health"

@@ -81,7 +81,7 @@ func (u *launcher) addServices(ctx context.Context) (err error) {
 // startService starts a service on loopback, without remote plugin repositories, and waits until it is healthy.
 func (u *launcher) startService(ctx context.Context, s *Service, settings map[string]any) error {
 	u.progress.Update(s.name, "starting")
-	java, err := u.cache.JavaFor(ctx, s.distribution.ClassPath)
+	java, err := u.cache.JavaFor(ctx, s.distribution.ClassPath, s.distribution.Main)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,8 @@ func (u *launcher) startService(ctx context.Context, s *Service, settings map[st
 	if u.options.ConfigureService != nil {
 		u.options.ConfigureService(s.name, settings)
 	}
-	spec, err := installService(s.name, dir, java, s.distribution, settings, u.options.ServiceJavaArgs[s.name]...)
+	spec, err := installService(s.name, dir, java.Program, s.distribution, settings,
+		u.options.ServiceJavaArgs[s.name]...)
 	if err != nil {
 		return err
 	}

@@ -130,11 +130,11 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 	if c.distribution, err = u.cache.Clouddriver(ctx, u.options.Clouddriver); err != nil {
 		return err
 	}
-	if c.java, err = u.cache.JavaFor(ctx, c.distribution.ClassPath); err != nil {
+	if c.java, err = u.cache.JavaFor(ctx, c.distribution.ClassPath, c.distribution.Main); err != nil {
 		return err
 	}
 	u.env.Clouddrivers[c.index].Version = c.distribution.Release
-	c.classArchive = cachedArchive(u.cache, c.java, c.distribution)
+	c.classArchive = cachedArchive(u.cache, c.java.Program, c.distribution)
 	if u.bridges != nil {
 		u.progress.Update(name, "locating or building the plugin")
 		if c.pluginJar = u.options.Programs[PluginProgram]; c.pluginJar == "" {

@@ -37,7 +37,7 @@ func TestProbes_FollowClouddriversConfiguration(t *testing.T) {
 			mutualTLS := append(storeSettings("server.ssl", keyStore), "--server.ssl.client-auth=need")
 
 			t.Run("read-only service without a client certificate", func(t *testing.T) {
-				runClouddriver(t, dir, append(mutualTLS, "--spring.profiles.active=ro")...)
+				f.runClouddriver(t, dir, append(mutualTLS, "--spring.profiles.active=ro")...)
 				f.awaitSkipped(t, "clouddriver-requests", "reject the plugin's request")
 				defer f.script("UNLOCK TABLES")(t)
 				f.script("LOCK TABLES tasks WRITE")(t)
@@ -45,7 +45,7 @@ func TestProbes_FollowClouddriversConfiguration(t *testing.T) {
 			})
 			t.Run("slow shutdown with mutual TLS and a context path", func(t *testing.T) {
 				settings := slices.Concat(mutualTLS, storeSettings("ok-http-client", keyStore))
-				clouddriver := runClouddriver(t, dir, append(settings, "--server.servlet.context-path=/clouddriver")...)
+				clouddriver := f.runClouddriver(t, dir, append(settings, "--server.servlet.context-path=/clouddriver")...)
 				f.awaitPassedChecks(t)
 				defer f.script("UNLOCK TABLES")(t)
 				f.script("LOCK TABLES tasks WRITE")(t) // A stopping Clouddriver waits for this table.
@@ -54,7 +54,7 @@ func TestProbes_FollowClouddriversConfiguration(t *testing.T) {
 			})
 			t.Run("server errors", func(t *testing.T) {
 				// No response fits. Older releases have one limit for requests and responses.
-				runClouddriver(t, dir, "--server.tomcat.max-http-response-header-size=170B",
+				f.runClouddriver(t, dir, "--server.tomcat.max-http-response-header-size=170B",
 					"--server.max-http-header-size=170B")
 				f.awaitProblem(t, "does not serve requests")
 			})
@@ -69,8 +69,10 @@ func (f *fixture) stopClouddriver(t *testing.T) string {
 }
 
 // runClouddriver starts Clouddriver directly, because testenv would wait for a plain HTTP response.
-func runClouddriver(t *testing.T, dir string, settings ...string) *os.Process {
-	command := exec.CommandContext(t.Context(), "java", append([]string{"@../java.args"}, settings...)...)
+func (f *fixture) runClouddriver(t *testing.T, dir string, settings ...string) *os.Process {
+	clouddriver, err := testenv.FindClouddriver(t.Context(), f.env.Clouddriver.Version, t.Output())
+	must.NoError(t, err)
+	command := exec.CommandContext(t.Context(), clouddriver.Java, append([]string{"@../java.args"}, settings...)...)
 	command.Dir = filepath.Join(dir, "work")
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var log bytes.Buffer

@@ -85,15 +85,15 @@ func TestPlugin_YieldsToArmoryPlugin(t *testing.T) {
 // plugin.
 func (s *fixture) installFakePlugin(ctx context.Context) {
 	s.t.Helper()
-	arguments, err := os.ReadFile(filepath.Join(s.Dir(), "clouddriver", "java.args"))
+	clouddriver, err := testenv.FindClouddriver(ctx, s.Clouddrivers[0].Version, s.t.Output())
 	must.NoError(s.t, err)
-	lines := strings.Split(string(arguments), "\n")
-	classPath := strings.Trim(lines[slices.Index(lines, `"-cp"`)+1], `"`)
+	// An older compiler cannot read Clouddriver's class files.
+	javac := filepath.Join(filepath.Dir(clouddriver.Java), "javac")
 	classes, manifest := s.t.TempDir(), filepath.Join(s.t.TempDir(), "MANIFEST.MF")
 	jar := filepath.Join(s.Dir(), "clouddriver", "plugins", "fake-armory.jar")
 	must.NoError(s.t, os.WriteFile(manifest, []byte(fakeManifest), 0o600))
 	for _, command := range [][]string{
-		{"javac", "--release=11", "-proc:none", "-d", classes, "-cp", classPath, fakeSource},
+		{javac, "--release=11", "-proc:none", "-d", classes, "-cp", clouddriver.ClassPath, fakeSource},
 		{"jar", "cfm", jar, manifest, "-C", classes, "."},
 	} {
 		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {

@@ -36,7 +36,11 @@ func GenerateHealth(ctx context.Context, g GenerateOptions) error {
 		if err != nil {
 			return err
 		}
-		results, err := runHealthRecorder(ctx, clouddriver.ClassPath, cases)
+		java, err := cache.JavaFor(ctx, clouddriver.ClassPath, clouddriver.Main)
+		if err != nil {
+			return err
+		}
+		results, err := runHealthRecorder(ctx, java.Program, clouddriver.ClassPath, cases)
 		if err != nil {
 			return fmt.Errorf("clouddriver %s: %w", version, err)
 		}
@@ -70,7 +74,7 @@ func readHealthCorpus(file string) ([]byte, error) {
 	return json.Marshal(cases)
 }
 
-func runHealthRecorder(ctx context.Context, classPath string, cases []byte) (_ []byte, err error) {
+func runHealthRecorder(ctx context.Context, java, classPath string, cases []byte) (_ []byte, err error) {
 	dir, err := os.MkdirTemp("", "fairlead-golden-")
 	if err != nil {
 		return nil, err
@@ -85,7 +89,7 @@ func runHealthRecorder(ctx context.Context, classPath string, cases []byte) (_ [
 	); err != nil {
 		return nil, err
 	}
-	command := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "@"+arguments, source, results)
+	command := exec.CommandContext(ctx, java, "-XX:TieredStopAtLevel=1", "@"+arguments, source, results)
 	command.Stdin = bytes.NewReader(cases)
 	if output, err := command.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("run RecordHealth.java: %w\n%s", err, output)

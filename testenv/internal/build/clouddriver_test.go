@@ -81,6 +81,7 @@ func TestClouddriver_DetectsReleaseAndGeneration(t *testing.T) {
 		{"5.90.2", "2.7.18", "1.36", Javax},
 		{"2025.3.1", "2.7.18", "2025.3.1", Javax},
 		{"2026.1-14", "3.1.12", "2026.1-14", Jakarta},
+		{"2026.4.3", "4.1.1", "2026.4.3", Jakarta},
 		{"main-204", "3.5.16", "main-204", Jakarta},
 		{"main-7", "2.7.18", "main-7", Javax},
 		{"0.1.0-SNAPSHOT", "3.5.16", "0.1.0-SNAPSHOT", Jakarta},
@@ -224,7 +225,7 @@ func TestClouddriver_ErrorNamesInvalidVariable(t *testing.T) {
 func TestCheckRelease_RejectsInvalidAndOldReleases(t *testing.T) {
 	for requested, want := range map[string]string{
 		"": "", "1.28": "", "1.38.0": "", "2026.2": "", "2026.2-11": "", "main": "", "main-204": "", "5.76.0": "",
-		"5.95.0-acme": "", "1.27": "", "5.74.8": "", "1.26": "", "8.0.4": "",
+		"5.95.0-acme": "", "1.27": "", "5.74.8": "", "1.26": "", "8.0.4": "", "2026.3": "", "2026.4.3": "",
 		"1.25": "too old", "1.9": "too old", "7.3.0": "too old", "5.6.0": "too old", "latest": "specify a release",
 		"2026.2 ": "specify a release", "../x": "specify a release",
 	} {

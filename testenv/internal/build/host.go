@@ -14,6 +14,9 @@ import (
 // Host is the release name that selects the plugin host, a stand-in for Clouddriver. See testenv/host.
 const Host = "host"
 
+// hostMain is the main class of the plugin host.
+const hostMain = "io.fairlead.host.Host"
+
 // pluginHost builds the plugin host from the Clouddriver artifacts on Maven Central.
 func (c *Cache) pluginHost(ctx context.Context) (*Clouddriver, error) {
 	sources := filepath.Join(c.Root, "testenv", "host")
@@ -40,7 +43,7 @@ func (c *Cache) pluginHost(ctx context.Context) (*Clouddriver, error) {
 				Release:    Host,
 				Generation: Javax,
 				ClassPath:  classPath,
-				Main:       "io.fairlead.host.Host",
+				Main:       hostMain,
 				Source:     "this repository",
 			}, nil
 		}

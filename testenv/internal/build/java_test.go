@@ -53,19 +53,6 @@ func TestJavaHome_ExplainsUnusableJavaHome(t *testing.T) {
 	}
 }
 
-func TestJavaFor_RequiresJava17OnlyForSpinnaker(t *testing.T) {
-	jdk17 := writeFakeJDK(t, "17.0.9")
-	jdk25 := writeFakeJDK(t, "25.0.3")
-	t.Setenv("PATH", filepath.Join(jdk17, "bin"))
-	t.Setenv("JAVA_HOME", jdk25)
-	for jar, want := range map[string]string{"/cache/host.jar": jdk25, "/lib/clouddriver-web.jar": jdk17} {
-		got, err := (&Cache{Dir: t.TempDir()}).JavaFor(t.Context(), jar+":/lib/kork-core-7.254.0.jar")
-		if got != javaProgram(want) {
-			t.Errorf("%s: got %q, %v; want the JDK in %s", jar, got, err, want)
-		}
-	}
-}
-
 func TestJDKPackage_IsDefaultUnlessTooOld(t *testing.T) {
 	for osRelease, want := range map[string]string{
 		"VERSION_CODENAME=bookworm": "default-jdk-headless",
@@ -76,16 +63,6 @@ func TestJDKPackage_IsDefaultUnlessTooOld(t *testing.T) {
 	} {
 		if got := jdkPackageFor(osRelease); got != want {
 			t.Errorf("%s: got %s, want %s", osRelease, got, want)
-		}
-	}
-}
-
-func TestNeedsJava11_FollowsOfficialImages(t *testing.T) {
-	for kork, want := range map[string]bool{
-		"7.99.1": true, "7.136.3": true, "7.188.1": true, "7.206.0": false, "7.254.0": false, "2026.2.3": false,
-	} {
-		if got := NeedsJava11("/lib/orca-web-8.24.0.jar:/lib/kork-core-" + kork + ".jar"); got != want {
-			t.Errorf("kork %s: got %t, want %t", kork, got, want)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // releases.
 type Generation string
 
-// Javax is Spring Boot 2, used up to Spinnaker 2025.3. Jakarta is Spring Boot 3, used since 2025.4.
+// Javax is Spring Boot 2, used up to Spinnaker 2025.3. Jakarta is Spring Boot 3 or later, used since 2025.4.
 const (
 	Javax   Generation = "javax"
 	Jakarta Generation = "jakarta"
@@ -137,12 +137,6 @@ func generationOf(jars []string, v version) Generation {
 		}
 	}
 	return v.generation()
-}
-
-// TargetsJava11 reports whether the Clouddriver was built for Java 11, where libraries could access JDK internals.
-// Spinnaker 1.38 is the oldest release known not to need that access.
-func (c *Clouddriver) TargetsJava11() bool {
-	return versionOf(c.Release).compare(versionOf("1.38")) < 0
 }
 
 // CheckRelease returns an error if requested is not a Clouddriver release or is too old. An empty string selects the

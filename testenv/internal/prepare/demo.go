@@ -111,6 +111,6 @@ func prepareClouddriver(ctx context.Context, cache *build.Cache, release string)
 	if err != nil {
 		return err
 	}
-	_, err = cache.JavaFor(ctx, clouddriver.ClassPath)
+	_, err = cache.JavaFor(ctx, clouddriver.ClassPath, clouddriver.Main)
 	return err
 }

@@ -39,28 +39,27 @@ func Find(ctx context.Context, cache *build.Cache, tag string) ([]Image, error) 
 }
 
 func findServices(ctx context.Context, cache *build.Cache, tag string) (images []Image, err error) {
-	java, err := cache.Java17(ctx)
-	if err != nil {
-		return nil, err
-	}
 	kubectl, err := cache.Go(ctx, build.FastKubectl())
 	if err != nil {
 		return nil, err
 	}
-	base := &layer{args: []string{java, kubectl}, script: `
-add_programs sh bash env echo ls sed tr uname xargs
-home=$(dirname "$(realpath "$1")")/..
-mkdir -p opt/java etc home/spinnaker
-chmod 777 home/spinnaker
-ln -s "$home"/{bin,conf,lib} opt/java
-add_libraries "$1" "$home/lib/server/libjvm.so"
-ln -s "$2" usr/bin/kubectl
-echo spinnaker:x:10111:10111::/home/spinnaker:/bin/sh >etc/passwd`}
+	// Services with the same Java share a layer, which is packed once.
+	bases := make(map[string]*layer)
 	for _, name := range []string{"clouddriver", "fiat", "front50", "gate", "orca"} {
 		distribution, err := cache.ServiceOfRelease(ctx, name, tag)
 		if err != nil {
 			return nil, err
 		}
+		java, err := cache.JavaFor(ctx, distribution.ClassPath, distribution.Main)
+		if err != nil {
+			return nil, err
+		}
+		base := bases[java.Program]
+		if base == nil {
+			base = newBaseLayer(java.Program, kubectl)
+			bases[java.Program] = base
+		}
+
 		home := filepath.Join(filepath.SplitList(distribution.ClassPath)[0], "../..")
 		service := &layer{args: []string{name, home},
 			script: `mkdir -p -m 777 "opt/$1/plugins"; ln -s "$2"/{bin,config,lib} "opt/$1"`}
@@ -69,6 +68,19 @@ echo spinnaker:x:10111:10111::/home/spinnaker:/bin/sh >etc/passwd`}
 				javaOptions, name)})
 	}
 	return images, nil
+}
+
+// newBaseLayer returns the layer with a service's shell, Java and kubectl.
+func newBaseLayer(java, kubectl string) *layer {
+	return &layer{args: []string{java, kubectl}, script: `
+add_programs sh bash env echo ls sed tr uname xargs
+home=$(dirname "$(realpath "$1")")/..
+mkdir -p opt/java etc home/spinnaker
+chmod 777 home/spinnaker
+ln -s "$home"/{bin,conf,lib} opt/java
+add_libraries "$1" "$home/lib/server/libjvm.so"
+ln -s "$2" usr/bin/kubectl
+echo spinnaker:x:10111:10111::/home/spinnaker:/bin/sh >etc/passwd`}
 }
 
 func findStores(ctx context.Context, cache *build.Cache) ([]Image, error) {
