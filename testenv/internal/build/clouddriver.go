@@ -104,6 +104,35 @@ func (c *Cache) ClouddriverOrSameGeneration(ctx context.Context, release string)
 	return found, nil
 }
 
+// ProvidedReleases returns the releases in all sources, oldest first. It pulls no official image.
+func (c *Cache) ProvidedReleases(ctx context.Context) ([]string, error) {
+	if err := c.Scope.RequireFull("Clouddriver"); err != nil {
+		return nil, err
+	}
+	var versions []version
+	for _, source := range c.clouddriverSources() {
+		if source.name == officialImageSource {
+			continue
+		}
+		candidates, err := source.candidates(ctx, "")
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range candidates {
+			versions = append(versions, o.version)
+		}
+	}
+	slices.SortFunc(versions, version.compare)
+
+	var releases []string
+	for _, v := range versions {
+		if v.compare(minVersion) >= 0 {
+			releases = append(releases, v.release())
+		}
+	}
+	return slices.Compact(releases), nil
+}
+
 func (c *Cache) find(ctx context.Context, release string, matches func(candidate) bool) (*Clouddriver, error) {
 	if err := c.Scope.RequireFull("Clouddriver"); err != nil {
 		return nil, err

@@ -13,6 +13,8 @@ import (
 )
 
 const (
+	// officialImageSource is the name of the source that pulls the official image of any requested release.
+	officialImageSource = "the official Docker image"
 	// clouddriverHome is Clouddriver's directory in official images.
 	clouddriverHome = "/opt/clouddriver"
 	// engineTimeout is how long the Docker engine may take to respond.
@@ -39,7 +41,7 @@ func officialImage(release string) string {
 
 // imageSource returns a source for the configured image, or else for the official image of the requested release.
 func (c *Cache) imageSource(configured string) clouddriverSource {
-	name := "the official Docker image"
+	name := officialImageSource
 	if configured != "" {
 		name = imageVariable + "=" + configured
 	}

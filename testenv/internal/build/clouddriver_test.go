@@ -222,6 +222,20 @@ func TestClouddriver_ErrorNamesInvalidVariable(t *testing.T) {
 	}
 }
 
+func TestProvidedReleases_ListsEverySupportedRelease(t *testing.T) {
+	cache := newIsolatedCache(t)
+	var homes []string
+	for _, version := range []string{"2026.4.3", "5.95.0", "7.3.0", "2026.2.3", "5.95.0"} {
+		homes = append(homes, fakeDistribution(t, version, "3.5.16"))
+	}
+	t.Setenv(homeVariable, strings.Join(homes, ":"))
+
+	got, err := cache.ProvidedReleases(t.Context())
+	if want := "1.38 2026.2.3 2026.4.3"; strings.Join(got, " ") != want {
+		t.Errorf("got %v and error %v, want %s", got, err, want)
+	}
+}
+
 func TestCheckRelease_RejectsInvalidAndOldReleases(t *testing.T) {
 	for requested, want := range map[string]string{
 		"": "", "1.28": "", "1.38.0": "", "2026.2": "", "2026.2-11": "", "main": "", "main-204": "", "5.76.0": "",

@@ -103,6 +103,7 @@ func fullTier(unit []string) Plan {
 				fullClusterStep("atmostonce"), fullClusterStep("replay"), suiteStep("cacheisolation"),
 				suiteStep("agentrestart"), suiteStep("pluginhost"), suiteStep("badinput"), suiteStep("cachefields"),
 				journalStep("mariadb"), journalStep("mysql"), journalStep("postgres"), pluginStep(), packagerStep(),
+				suiteStep("hooks"),
 			})},
 			// This step compiles for five platforms, which would starve any suite next to it.
 			Stage{Steps: []Step{distStep()}},
@@ -128,7 +129,7 @@ func upstreamTier() Plan {
 	return Plan{Env: gateEnv(), ForbidsSkips: true, Stages: []Stage{
 		prepareStage("programs control-plane mariadb redis plugin"),
 		{Steps: []Step{
-			withRunPattern(suiteStep("endtoend"), "^TestEndToEnd_ThroughClouddriver$"),
+			suiteStep("hooks"), withRunPattern(suiteStep("endtoend"), "^TestEndToEnd_ThroughClouddriver$"),
 			withRunPattern(suiteStep("pipelines"), "^Test("+basicTests+")$"), extended, suiteStep("migrate"),
 		}},
 	}}

@@ -15,69 +15,11 @@ import org.springframework.beans.factory.BeanFactory;
 import org.springframework.util.ClassUtils;
 
 /**
- * Lists every Clouddriver type that the plugin uses. Compiled against clouddriver 5.90.0. Tested with Spinnaker 1.26,
- * 1.27, 1.38 (clouddriver 5.95.0, Spring Boot 2.7) and 2026.2.3 (Spring Boot 3.5), and checked against the sources
- * of 1.26 to 2026.2. {@code RequiredClasses} checks at startup for the types that it uses directly.
+ * Has the names of the Clouddriver classes that the plugin does not compile against. hooks.txt lists each class and
+ * member that the plugin reaches by name, and {@code RequiredClasses} checks at startup for the types that it uses
+ * directly.
  *
  * <p>This class also has the accessors that several packages share. Any other accessor is in the package that uses it.
- *
- * <pre>
- * by type  kork         PrivilegedSpringPlugin, CredentialsDefinitionSource, CredentialsDefinition, CredentialsParser,
- *                       AbstractCredentialsLoader, CredentialsRepository, Credentials
- *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer, AtomicOperation,
- *                       OperationEvent, Task, Status, TaskRepository, JobProvider, JobStatus, JobState, DefaultTask
- *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
- *                       CacheResult, CacheData, DefaultCacheData, Cache
- *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory,
- *                       RequestContextHolder, RequestAttributes, BeanUtils
- *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp,
- *                       Caffeine
- * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
- *                       ManagedAccount (created by Jackson; getPermissions, getRequiredGroupMembership, setName, its
- *                       fields kubeconfigFile and context), KubernetesNamedAccountCredentials (created with
- *                       KubernetesCredentials.Factory up to 1.27), SqlUnknownAgentCleanupAgent (run),
- *                       AccountDefinitionRepository (create, save, update, delete, listByType, getByName),
- *                       AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and
- *                       taskRepository), the Kubernetes operations (their field description, and its getCredentials),
- *                       AccountCredentialsProvider (getAll), KubernetesCredentials (getDeclaredNamespaces,
- *                       getKubectlExecutable, its field jobExecutor), KubectlJobExecutor (kubectlAuthPrefix),
- *                       KubernetesCachingAgentDispatcher (buildAllCachingAgents),
- *                       KubernetesCredentials.Factory, KubernetesKindRegistry, ResourcePropertyRegistry,
- *                       KubernetesKind, KubernetesKindProperties, KubernetesResourceProperties, KubernetesHandler and
- *                       CustomKubernetesResource (see the constructor of AccountKinds),
- *                       KubernetesSpinnakerKindMap and KubernetesCredentials.Memoizer (see AccountListing),
- *                       DefaultOrchestrationProcessor (its field taskRepository), KubernetesDeployManifestDescription
- *                       (getManifests, getManifest), KubernetesRunJobOperationDescription (getManifest),
- *                       ManifestController (its field requestQueue), RequestQueue (execute), JobController (its field
- *                       jobProviders), KubernetesManifestContainer (getStatus, getWarnings), Manifest.Status
- *                       (getStable, getFailed, unstable, failed), its Condition (isState, getMessage),
- *                       KubernetesJobStatus (getJob, getMessage, setMessage, setReason), KubernetesManifestProvider
- *                       (its field executorService), OrchestrationProcessor (process), OperationsService (its field
- *                       atomicOperationsRegistry), AtomicOperationsRegistry (getAtomicOperationConverter),
- *                       AtomicOperationConverter (convertOperation), ManifestController (its field manifestProvider,
- *                       and its getManifest), KubernetesManifestContainer (builder, getEvents, getMoniker), Moniker
- *                       (setApp), Manifest.Status (unavailable), SearchController (its field searchProviders),
- *                       SearchProvider (search), SearchResultSet (its accessors), KubernetesCacheUtils (its field
- *                       cache), the Kubernetes view providers (the methods that FastReads lists),
- *                       ModelObjectViewModelPostProcessor, Task (updateOwnerId), ClouddriverHostname (ID),
- *                       SqlTaskRepository (its fields jooq and poolName), RedisTaskRepository (its field
- *                       redisClientDelegate), DualTaskRepository (its field primary)
- *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
- *                       (resourceTableName, relTableName), the methods in {@link CollectionCalls}
- *          Fiat         FiatStatus (isEnabled, isLegacyFallbackEnabled),
- *                       FiatPermissionEvaluator (getPermission, hasPermission, getUsername, its
- *                       fields permissionsCache and authorizationFailure), UserPermission.View (isAdmin,
- *                       isLegacyFallback, getRoles, getAccounts), Role.View (getName), Account.View (getName,
- *                       getAuthorizations)
- *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
- *                       (setType, setStatus)
- *          kork         ConfigFileService (getLocalPath), OkHttpClientProvider (getClient), DefaultServiceEndpoint,
- *                       OkHttpClientConfigurationProperties (getReadTimeoutMs), BasicCredentialsLoader (its parser),
- *                       NamedDatabaseContextHolder (set), RedisClientDelegate (withCommandsClient), Jedis (rpushx)
- *          Spring       WebServerInitializedEvent, and through it the address and header limit of Tomcat's connector;
- *                       ContextClosedEvent, HealthIndicator, Health, RequestMappingHandlerAdapter,
- *                       ResponseBodyAdvice, Authentication, and the request attributes of HandlerMapping
- * </pre>
  */
 public final class Clouddriver {
   private static final String KUBERNETES = "com.netflix.spinnaker.clouddriver.kubernetes.";

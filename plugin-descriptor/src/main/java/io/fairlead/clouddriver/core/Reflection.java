@@ -5,7 +5,7 @@ import java.lang.reflect.Method;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
-/** Reaches the members of Clouddriver's objects by name. {@link Clouddriver} must list each of those members. */
+/** Reaches the members of Clouddriver's objects by name. hooks.txt must list each of those members. */
 public final class Reflection {
   /** Reports that this Clouddriver lacks a method that the plugin calls by name. */
   public static final class MissingMethodException extends IllegalStateException {
