@@ -6,23 +6,43 @@ on:
 permissions:
   contents: read
 jobs:
+  newest:
+    name: Find the newest release
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      release: ${{ steps.find.outputs.release }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - id: find
+        run: |
+          release=$(.ci/newest-spinnaker https://github.com/spinnaker/spinnaker)
+          echo "release=$release" >>"$GITHUB_OUTPUT"
   test-upstream:
     name: Spinnaker ${{ matrix.release }}
+    needs: newest
+    # A failed lookup fails the workflow, but must not keep the other releases from being tested.
+    if: ${{ !cancelled() }}
     strategy:
       fail-fast: false
       matrix:
         include:
           - {release: main, registry: ghcr.io/spinnaker, tag: main-latest}
+          - release: ${{ needs.newest.outputs.release }}
+            registry: ghcr.io/spinnaker
+            tag: ${{ needs.newest.outputs.release }}
           - {release: "2026.2", registry: ghcr.io/spinnaker, tag: 2026.2-latest}
           # Spinnaker has announced the removal of this registry. When that happens, use a mirror.
           - release: "1.38"
             registry: us-docker.pkg.dev/spinnaker-community/docker
             tag: spinnaker-1.38.0
-            only: endtoend pipelines migrate
+            only: hooks endtoend pipelines migrate
           - release: "1.28"
             registry: us-docker.pkg.dev/spinnaker-community/docker
             tag: spinnaker-1.28.10
-            only: endtoend pipelines migrate
+            only: hooks endtoend pipelines migrate
     runs-on: ubuntu-latest
     container: {image: "golang:1.26-bookworm", options: --init}
     timeout-minutes: 120
