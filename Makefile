@@ -73,7 +73,7 @@ version: ## Print the version that a build from this tree reports
 .PHONY: plugin
 plugin: bin/prepare
 	@bin/prepare java maven
-	version=$$($(build_version) maven); $(maven) $$version -Dmaven.jar.forceCreation=true -Dmaven.test.skip=true package
+	version=$$($(build_version) maven); $(maven) $$version -Dmaven.test.skip=true package
 
 # testenv/internal/testrun/tiers.go defines the steps of each tier.
 .PHONY: check test ci test-all test-upstream soak

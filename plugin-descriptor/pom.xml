@@ -23,6 +23,9 @@
     <clouddriver.version>5.90.0</clouddriver.version>
     <kork.version>7.254.0</kork.version>
     <kork-credentials.version>7.251.0</kork-credentials.version>
+    <!-- Jackson 3 needs Java 17. -->
+    <jackson.version>2.23.1</jackson.version>
+    <jackson-annotations.version>2.23</jackson-annotations.version>
     <pmd.version>7.29.0</pmd.version>
   </properties>
 
@@ -36,7 +39,10 @@
   </dependencyManagement>
 
   <dependencies>
-    <!-- Clouddriver provides all dependencies, so the jar contains only its own classes. -->
+    <!-- The jar contains a relocated copy of Jackson: see Json.java. Clouddriver provides all other dependencies. -->
+    <dependency><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-databind</artifactId><version>${jackson.version}</version></dependency>
+    <dependency><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-core</artifactId><version>${jackson.version}</version></dependency>
+    <dependency><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-annotations</artifactId><version>${jackson-annotations.version}</version></dependency>
     <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-plugins-spring-api</artifactId><version>${kork.version}</version><scope>provided</scope></dependency>
     <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-credentials-api</artifactId><scope>provided</scope></dependency>
     <dependency><groupId>io.spinnaker.clouddriver</groupId><artifactId>clouddriver-core</artifactId><version>${clouddriver.version}</version><scope>provided</scope></dependency>
@@ -104,7 +110,35 @@
               <Plugin-Class>io.fairlead.clouddriver.FairleadPlugin</Plugin-Class>
             </manifestEntries>
           </archive>
+          <!-- The shade plugin replaces this jar, and must never get its own output as input. -->
+          <forceCreation>true</forceCreation>
         </configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-shade-plugin</artifactId><version>3.6.2</version>
+        <configuration>
+          <createDependencyReducedPom>false</createDependencyReducedPom>
+          <artifactSet><includes><include>com.fasterxml.jackson.core:*</include></includes></artifactSet>
+          <relocations>
+            <relocation><pattern>com.fasterxml.jackson</pattern><shadedPattern>io.fairlead.shaded.jackson</shadedPattern></relocation>
+          </relocations>
+          <filters>
+            <filter>
+              <artifact>com.fasterxml.jackson.core:*</artifact>
+              <!-- META-INF/maven stays, because the SBOM and vulnerability scanners read it. -->
+              <excludes>
+                <exclude>module-info.class</exclude>
+                <exclude>META-INF/MANIFEST.MF</exclude>
+                <exclude>META-INF/services/**</exclude>
+                <exclude>META-INF/versions/**</exclude>
+              </excludes>
+            </filter>
+          </filters>
+          <transformers>
+            <transformer implementation="org.apache.maven.plugins.shade.resource.AppendingTransformer"><resource>META-INF/NOTICE</resource></transformer>
+          </transformers>
+        </configuration>
+        <executions><execution><goals><goal>shade</goal></goals></execution></executions>
       </plugin>
     </plugins>
   </build>

@@ -1,11 +1,10 @@
-// Package sbom writes CycloneDX software bills of materials. It lists the modules that the Go linker recorded in each
-// program, so an SBOM describes the shipped bytes and does not depend on the machine that wrote it.
+// Package sbom writes CycloneDX software bills of materials. It lists the libraries that the Go linker or Maven recorded
+// in each file, so an SBOM describes the shipped bytes and does not depend on the machine that wrote it.
 package sbom
 
 import (
 	"bytes"
 	"crypto/sha256"
-	"debug/buildinfo"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,13 +36,13 @@ func Generate(s Subject) ([]byte, error) {
 			BOMRef: "file:" + f.Name, Type: cdx.ComponentTypeFile, Name: f.Name,
 			Hashes: &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: fmt.Sprintf("%x", sha256.Sum256(f.Data))}},
 		}
-		if f.Mode == archive.Executable {
-			modules, err := goModules(f.Data)
-			if err != nil {
-				return nil, fmt.Errorf("list the modules of %s: %w", f.Name, err)
-			}
-			maps.Copy(components, modules)
-			refs := slices.Sorted(maps.Keys(modules))
+		libraries, err := listLibraries(f)
+		if err != nil {
+			return nil, fmt.Errorf("list the libraries of %s: %w", f.Name, err)
+		}
+		if len(libraries) > 0 {
+			maps.Copy(components, libraries)
+			refs := slices.Sorted(maps.Keys(libraries))
 			dependencies = append(dependencies, cdx.Dependency{Ref: file.BOMRef, Dependencies: &refs})
 			file.Type, file.Version = cdx.ComponentTypeApplication, s.Version
 		}
@@ -62,24 +61,4 @@ func Generate(s Subject) ([]byte, error) {
 	var out bytes.Buffer
 	err := cdx.NewBOMEncoder(&out, cdx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cdx.SpecVersion1_6)
 	return out.Bytes(), err
-}
-
-// goModules returns the modules in a program, including the standard library, by package URL.
-func goModules(program []byte) (map[string]cdx.Component, error) {
-	info, err := buildinfo.Read(bytes.NewReader(program))
-	if err != nil {
-		return nil, err
-	}
-	modules := map[string]cdx.Component{}
-	add := func(path, version string) {
-		url := "pkg:golang/" + path + "@" + strings.ReplaceAll(version, "+", "%2B")
-		modules[url] = cdx.Component{
-			BOMRef: url, Type: cdx.ComponentTypeLibrary, Name: path, Version: version, PackageURL: url,
-		}
-	}
-	add("stdlib", strings.TrimPrefix(strings.Fields(info.GoVersion)[0], "go"))
-	for _, module := range info.Deps {
-		add(module.Path, module.Version)
-	}
-	return modules, nil
 }

@@ -10,12 +10,6 @@ import java.util.List;
  */
 final class RequiredClasses {
   static final List<String> NAMES = List.of(
-      "com.fasterxml.jackson.databind.DeserializationFeature",
-      "com.fasterxml.jackson.databind.JsonNode",
-      "com.fasterxml.jackson.databind.ObjectMapper",
-      "com.fasterxml.jackson.databind.node.ArrayNode",
-      "com.fasterxml.jackson.databind.node.MissingNode",
-      "com.fasterxml.jackson.databind.node.ObjectNode",
       "com.netflix.spinnaker.cats.agent.Agent",
       "com.netflix.spinnaker.cats.agent.AgentDataType",
       "com.netflix.spinnaker.cats.agent.AgentDataType$Authority",

@@ -44,7 +44,9 @@ class FairleadPluginTest {
       "com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*|org\\.(aopalliance|jooq|springframework\\.aop)\\..*"
           + "|com\\.github\\.benmanes\\.caffeine\\..*|com\\.netflix\\.spinnaker\\.cats\\.cache\\.Cache"
           + "|org\\.springframework\\.web\\.context\\.request\\..*"
-          + "|okhttp3\\..*|com\\.fasterxml\\.jackson\\..*\\.(JsonProperty|JsonProcessingException)");
+          + "|okhttp3\\..*");
+  /** Matches the classes that the build copies into the jar. */
+  static final Pattern BUNDLED = Pattern.compile("com\\.fasterxml\\.jackson\\..*");
 
   /** Starts the plugin in a Clouddriver that lacks the hidden classes, and returns Clouddriver's beans. */
   static DefaultListableBeanFactory start(Predicate<String> isHidden, Map<String, Object> settings) throws Exception {
@@ -128,7 +130,7 @@ class FairleadPluginTest {
         .run(writer, writer, "-verbose:class", Path.of(PLUGIN_CLASSES.toURI()).toString()));
     Set<String> used = Pattern.compile("-> ((?:com|org)\\.\\S+)").matcher(output.toString()).results()
         .map(match -> match.group(1)).filter(FRAMEWORK.asMatchPredicate().or(OPTIONAL.asMatchPredicate()).negate())
-        .collect(Collectors.toCollection(TreeSet::new));
+        .filter(BUNDLED.asMatchPredicate().negate()).collect(Collectors.toCollection(TreeSet::new));
     assertEquals(used, new TreeSet<>(RequiredClasses.NAMES));
   }
 

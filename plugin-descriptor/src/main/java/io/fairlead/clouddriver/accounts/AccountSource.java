@@ -1,10 +1,9 @@
 package io.fairlead.clouddriver.accounts;
 
-import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinitionSource;
+import io.fairlead.clouddriver.core.BridgeClient;
 import io.fairlead.clouddriver.core.UnusableKubeconfig;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -26,9 +25,6 @@ import org.slf4j.LoggerFactory;
  */
 final class AccountSource implements CredentialsDefinitionSource<CredentialsDefinition> {
   private static final Logger log = LoggerFactory.getLogger(AccountSource.class);
-  // Ignores unknown properties, because account fields differ between Clouddriver versions.
-  private static final ObjectMapper LENIENT_MAPPER =
-      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
 
   private static final class CachedDefinition {
     JsonNode source;
@@ -111,8 +107,8 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   /** Converts a definition to Clouddriver's account type, with credentials that reach no cluster. */
   CredentialsDefinition parse(Object definition) {
     UnusableKubeconfig.requireSupport(managedAccount);
-    JsonNode restricted = kubeconfig.applyTo(LENIENT_MAPPER.valueToTree(definition));
-    return (CredentialsDefinition) LENIENT_MAPPER.convertValue(restricted, managedAccount);
+    JsonNode restricted = kubeconfig.applyTo(BridgeClient.JSON.valueToTree(definition));
+    return (CredentialsDefinition) BridgeClient.JSON.convertValue(restricted, managedAccount);
   }
 
   /** Returns the cached instance if the definition is unchanged, or the last valid one if it cannot be parsed. */

@@ -64,7 +64,7 @@ public final class BridgeClient {
   private static final String USER_AGENT = "fairlead-plugin/"
       + BridgeClient.class.getPackage().getImplementationVersion();
 
-  public static final ObjectMapper JSON = new ObjectMapper();
+  public static final ObjectMapper JSON = Json.newMapper();
 
   private final Settings settings;
   private final boolean https;

@@ -1,7 +1,6 @@
 package io.fairlead.clouddriver.core;
 
 import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.time.Duration;
@@ -18,8 +17,7 @@ import okhttp3.Response;
 /** Calls another Spinnaker service with Clouddriver's TLS settings. Its errors never quote a response. */
 public final class ServiceClient {
   private static final int MAX_TEXT_LENGTH = 255;
-  private static final ObjectMapper JSON =
-      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
+  private static final ObjectMapper JSON = Json.newMapper();
 
   private final String service;
   private final HttpUrl address;

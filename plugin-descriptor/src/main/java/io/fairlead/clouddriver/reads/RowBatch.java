@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver.reads;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
+import io.fairlead.clouddriver.core.Json;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.Collections;
@@ -17,7 +18,7 @@ import java.util.Set;
  * for one, for the whole batch. An application links to resources in the whole fleet, so its links are read by type.
  */
 final class RowBatch {
-  private static final ObjectMapper JSON = new ObjectMapper();
+  private static final ObjectMapper JSON = Json.newMapper();
 
   private final SqlSession session;
   private final String type;

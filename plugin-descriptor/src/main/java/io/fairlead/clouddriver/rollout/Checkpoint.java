@@ -2,6 +2,7 @@ package io.fairlead.clouddriver.rollout;
 
 import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import io.fairlead.clouddriver.core.Json;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -17,9 +18,7 @@ import java.util.zip.GZIPOutputStream;
 final class Checkpoint {
   /** The bridge has the same limit. */
   static final int MAX_BYTES = 4 << 20;
-  private static final ObjectMapper JSON =
-      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
-          .enable(DeserializationFeature.UNWRAP_SINGLE_VALUE_ARRAYS);
+  private static final ObjectMapper JSON = Json.newMapper().enable(DeserializationFeature.UNWRAP_SINGLE_VALUE_ARRAYS);
 
   /** A planning read and its result. */
   static final class Read {

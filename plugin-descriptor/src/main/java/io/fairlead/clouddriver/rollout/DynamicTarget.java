@@ -50,7 +50,7 @@ final class DynamicTarget {
   /** Stores the targets in the bridge's first request for plans. Returns false if a bridge of 0.5.0 has sent none. */
   boolean store(JsonNode planRequest) {
     Map<String, Checkpoint.Target> targets = new TreeMap<>();
-    planRequest.path("targets").fields().forEachRemaining(entry -> {
+    planRequest.path("targets").properties().forEach(entry -> {
       Checkpoint.Target target = new Checkpoint.Target();
       target.manifestName = entry.getValue().path("manifestName").textValue();
       target.error = entry.getValue().path("error").textValue();

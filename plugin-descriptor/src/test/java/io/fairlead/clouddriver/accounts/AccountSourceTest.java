@@ -19,6 +19,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
@@ -265,12 +266,16 @@ class AccountSourceTest {
 
   @Test
   void keepsWatchingAfterError() throws InterruptedException {
-    AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
-    // Comparing the second list with the first overflows the stack.
-    String deep = FakeBridge.listWithCapture("{\"x\":".repeat(100_000) + "1" + "}".repeat(100_000), "a");
-    bridge.accountLists.add(deep);
-    bridge.accountLists.add(deep);
-    eventually(() -> String.valueOf(accounts.problem()).contains("StackOverflowError"));
+    Settings settings = bridge.settings(Duration.ofSeconds(10));
+    AtomicBoolean hasFailed = new AtomicBoolean();
+    AccountWatcher accounts = new AccountWatcher(new BridgeClient(settings), settings, true, Map::of, Map::of, status -> {
+      if (!hasFailed.getAndSet(true)) {
+        throw new OutOfMemoryError();
+      }
+    });
+    watchers.add(accounts);
+    bridge.accountLists.add(FakeBridge.listWithCapture("{}", "a"));
+    eventually(() -> String.valueOf(accounts.problem()).contains("OutOfMemoryError"));
     eventually(() -> bridge.accountLists.add(FakeBridge.listWithCapture("{}", "b")) && accounts.contains("b"));
   }
 
