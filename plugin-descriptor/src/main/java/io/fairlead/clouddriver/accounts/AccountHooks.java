@@ -97,7 +97,8 @@ public final class AccountHooks {
 
   private AccountKinds createAccountKinds() {
     try {
-      return new AccountKinds(clouddriver.managedAccount.getClassLoader(), name -> watcher().customKinds(name));
+      return new AccountKinds(clouddriver.managedAccount.getClassLoader(), name -> watcher().customKinds(name),
+          beans::getBean);
     } catch (ReflectiveOperationException | LinkageError e) {
       selfCheck.addWarning("the plugin cannot extend " + Clouddriver.CREDENTIALS + " (" + e
           + "), so Clouddriver's heap grows with the CRDs of each account");

@@ -8,13 +8,16 @@ import io.fairlead.clouddriver.core.Proxies;
 import io.fairlead.clouddriver.core.Subclasses;
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
+import java.util.Arrays;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.Iterator;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.springframework.util.ReflectionUtils;
 
 /**
@@ -32,6 +35,7 @@ final class AccountKinds {
 
   /** Returns, for an account name, whether each discovered kind is namespaced. */
   private final Function<String, JsonNode> findKinds;
+  private final Function<Class<?>, Object> findBean;
   /** Clouddriver's KubernetesResourceProperties, by kind. */
   private final Map<String, Object> handlers = Collections.synchronizedMap(new BoundedMap<>(MAX_HANDLERS));
 
@@ -50,8 +54,10 @@ final class AccountKinds {
   private final Method createKindProperties;
 
   /** Throws if this Clouddriver lacks a member. The bridge must then put the kinds into the account definitions. */
-  AccountKinds(ClassLoader loader, Function<String, JsonNode> findKinds) throws ReflectiveOperationException {
+  AccountKinds(ClassLoader loader, Function<String, JsonNode> findKinds, Function<Class<?>, Object> findBean)
+      throws ReflectiveOperationException {
     this.findKinds = findKinds;
+    this.findBean = findBean;
     Class.forName("org.springframework.aop.framework.ProxyFactory", false, loader);
     Class<?> credentials = Class.forName(Clouddriver.CREDENTIALS, false, loader);
     Class<?> kind = Class.forName(Clouddriver.KIND, false, loader);
@@ -72,9 +78,18 @@ final class AccountKinds {
     getHandler = getProperties.getReturnType().getMethod("getHandler");
     getHandlerKind = getHandler.getReturnType().getMethod("kind");
     parseKind = kind.getMethod("fromString", String.class);
-    createProperties = getProperties.getReturnType().getMethod("fromCustomResource", customResource);
+    createProperties = findPropertiesFactory(getProperties.getReturnType());
     createKindProperties =
         credentials.getMethod("getKindProperties", kind).getReturnType().getMethod("create", kind, boolean.class);
+  }
+
+  /** Returns the method that creates a handler. From 2026.4 on, the custom resource is followed by a bean. */
+  private Method findPropertiesFactory(Class<?> properties) throws NoSuchMethodException {
+    return Arrays.stream(properties.getMethods())
+        .filter(method -> method.getName().equals("fromCustomResource"))
+        .filter(method -> method.getParameterCount() > 0 && method.getParameterTypes()[0] == customResource)
+        .max(Comparator.comparingInt(Method::getParameterCount))
+        .orElseThrow(() -> new NoSuchMethodException(properties.getName() + ".fromCustomResource"));
   }
 
   static Field findField(Class<?> type, String name) throws NoSuchFieldException {
@@ -119,8 +134,10 @@ final class AccountKinds {
   }
 
   private Object createHandler(String kind) {
-    return ReflectionUtils.invokeMethod(createProperties, null, BridgeClient.JSON
-        .convertValue(Map.of("kubernetesKind", kind, "deployPriority", DEPLOY_PRIORITY), customResource));
+    Map<String, String> settings = Map.of("kubernetesKind", kind, "deployPriority", DEPLOY_PRIORITY);
+    Object resource = BridgeClient.JSON.convertValue(settings, customResource);
+    Stream<Object> beans = Arrays.stream(createProperties.getParameterTypes()).skip(1).map(findBean);
+    return ReflectionUtils.invokeMethod(createProperties, null, Stream.concat(Stream.of(resource), beans).toArray());
   }
 
   /** Gives discovered kinds precedence over the registry's entries, which outlive a change of a CRD's scope. */
