@@ -78,3 +78,74 @@ func TestAdoption_KeepsDefaultNamespaceAcrossSyncs(t *testing.T) {
 		})
 	}
 }
+
+// From 2026.4 on, Clouddriver deploys to "default" even if the kubeconfig has a namespace.
+func TestCopy_KeepsDefaultNamespaceOfClouddriver(t *testing.T) {
+	t.Parallel()
+	for name, isScanned := range map[string]bool{"adopt": false, "scan": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := storetest.Migrated(t)
+			storage := newAccountStorage(t, d)
+			putAccount := func(token string, version int) {
+				text, err := json.Marshal(accountWithContext("prod", "shop", token))
+				must.NoError(t, err)
+				storage.put("prod", string(text), version)
+			}
+			cfg := bridgetest.NewConfig(t, d.DSN)
+			cfg.Accounts.Dynamic.Scan.Interval = time.Second
+			if isScanned {
+				cfg.Accounts.Dynamic.Scan.Stored = []string{"prod"}
+			}
+			b := bridgetest.Run(t, cfg)
+			b.WaitForReady()
+			reported := accountWithContext("prod", "shop", "original")
+			reported["defaultNamespace"] = "default"
+			b.RunFakePlugin(fakeplugin.Options{Stored: []map[string]any{reported},
+				Inspect: fakeplugin.Cluster{DefaultNamespace: "shop"}.Inspect})
+			b.WaitFor("the plugin has reported", func() bool {
+				return len(b.Instance.AccountRegistry().BuiltIn().Names()) > 0
+			})
+
+			assigned := make(chan *linkv1.Assign, 100)
+			go b.ConnectAgent(bridgetest.NewHello("fake")).HandleFrames(func(f *linkv1.SessionDown) *linkv1.SessionUp {
+				if f.GetAssign().GetKubeconfig() != nil {
+					assigned <- f.GetAssign()
+				}
+				check := f.GetHandoverCheck()
+				if check == nil {
+					return nil
+				}
+				declared := bridgetest.MatchingAccount("prod")
+				if !strings.Contains(string(check.GetAssign().GetDefinition()), "defaultNamespace") {
+					declared.DefaultNamespace = "shop"
+				}
+				return bridgetest.PassHandoverCheck(check, declared)
+			})
+			expectAssigned := func(token string) {
+				var got *linkv1.Assign
+				b.WaitFor("the agent has the "+token+" kubeconfig", func() bool {
+					if len(assigned) > 0 {
+						got = <-assigned
+					}
+					return strings.Contains(string(got.GetKubeconfig()), token)
+				})
+				if !strings.Contains(string(got.GetDefinition()), `"defaultNamespace":"default"`) {
+					t.Errorf("with the %s kubeconfig, the agent got %s", token, got.GetDefinition())
+				}
+			}
+
+			putAccount("original", 1)
+			b.WaitFor("the account is copied", func() bool {
+				if !isScanned {
+					b.Post("/fairlead.admin.v1.AdminService/ApplyMigration",
+						`{"scope": {"accounts": ["*"], "clouddriver": true}}`)
+				}
+				return d.CountRows(t, "fairlead_dynamic", "name = 'prod'") == 1
+			})
+			expectAssigned("original")
+			putAccount("rotated", 2)
+			expectAssigned("rotated")
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -126,6 +127,7 @@ func (f *builtInFixture) testSettings(t *testing.T) {
 		want := &linkv1.Account{}
 		must.NoError(t, protojson.Unmarshal(text, want))
 		got, err := f.registry.BuiltIn().Settings(t.Context(), want.GetName())
+		want.DefaultNamespace = got.GetDefaultNamespace() // expectInspection compares it with a real deploy.
 		if !proto.Equal(got, builtin.WithDefaults(want)) {
 			t.Errorf("got %v and %v, want %v", got, err, want)
 		}
@@ -163,7 +165,8 @@ func (f *builtInFixture) expectCluster(ctx context.Context, t *testing.T, accoun
 	}
 }
 
-// deployWithoutNamespace returns the UID of a new Deployment, which must be in Clouddriver's namespace.
+// deployWithoutNamespace returns the UID of a new Deployment. It must be in the namespace that Clouddriver reports, or
+// else in that of its pod.
 func (f *builtInFixture) deployWithoutNamespace(ctx context.Context, t *testing.T, account string) string {
 	t.Helper()
 	var manifest map[string]any
@@ -175,7 +178,10 @@ func (f *builtInFixture) deployWithoutNamespace(ctx context.Context, t *testing.
 	must.NoError(t, err)
 	kube, err := f.Kube(0)
 	must.NoError(t, err)
-	deployment, err := kube.AppsV1().Deployments(clouddriverNamespace).Get(ctx, account, metav1.GetOptions{})
+	reported, err := f.registry.BuiltIn().DefaultNamespace(ctx, account)
+	must.NoError(t, err)
+	namespace := cmp.Or(reported, clouddriverNamespace)
+	deployment, err := kube.AppsV1().Deployments(namespace).Get(ctx, account, metav1.GetOptions{})
 	if err != nil {
 		t.Fatalf("%v; the task ended with %q", err, task.Status.Status)
 	}

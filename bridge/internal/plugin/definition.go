@@ -35,7 +35,7 @@ func accountToProto(a call.Account, polling, compact bool) (*clouddriverv1.Accou
 		return nil, fmt.Errorf("account %q: %w", a.Declaration.GetName(), err)
 	}
 	m := &clouddriverv1.Account{Name: a.Declaration.GetName(), Definition: definition, Group: a.IsGroup,
-		DeclaredCustomKinds: declaredKinds}
+		DeclaredCustomKinds: declaredKinds, DefaultNamespace: a.Declaration.GetDefaultNamespace()}
 	if !compact {
 		m.Types, m.CachingAgents = cacheTypesAndAgents(a)
 	}

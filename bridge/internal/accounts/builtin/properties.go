@@ -19,6 +19,7 @@ func Properties() map[string]Property {
 
 	return map[string]Property{
 		"name":                             inherited("pipelines refer to it"),
+		"defaultNamespace":                 inherited("Clouddriver uses it instead of the kubeconfig's namespace"),
 		"environment":                      inherited("Deck and expressions read it"),
 		"accountType":                      inherited("Deck and expressions read it"),
 		"namespaces":                       inherited("it limits deploys and views"),

@@ -40,6 +40,22 @@ func (x *Index) Settings(ctx context.Context, name string) (*linkv1.Account, err
 	return settings, nil
 }
 
+// DefaultNamespace returns the namespace that Clouddriver itself gives to a built-in account's operations without one.
+// It returns "" if Clouddriver leaves that to kubectl, or if no replica has reported the account.
+func (x *Index) DefaultNamespace(ctx context.Context, name string) (string, error) {
+	replicas, err := x.replicas.read(ctx, 0)
+	if err != nil {
+		return "", err
+	}
+	for _, r := range lastRunning(replicas) {
+		settings, err := r.decodeSettings(name)
+		if err == nil && settings.GetDefaultNamespace() != "" {
+			return settings.GetDefaultNamespace(), nil
+		}
+	}
+	return "", nil
+}
+
 // explainUnreported returns ErrNotDefined, unless the account is stored and Clouddriver has yet to load it.
 func (x *Index) explainUnreported(ctx context.Context, name string) error {
 	stored, provider, err := x.opts.Store.FindClouddriverAccount(ctx, name)

@@ -12,7 +12,11 @@ import (
 // Import creates or updates an account that is imported from Clouddriver. A new account is activated, and an existing
 // account keeps its state. Import returns ErrExists if the existing account did not come from Clouddriver.
 func (s *Service) Import(ctx context.Context, req ChangeRequest, d Definition) (store.DynamicAccount, error) {
-	row, err := s.Add(ctx, req, d, true)
+	newCopy, err := s.withBuiltInNamespace(ctx, d)
+	if err != nil {
+		return store.DynamicAccount{}, err
+	}
+	row, err := s.Add(ctx, req, newCopy, true)
 	if !errors.Is(err, ErrExists) {
 		return row, err
 	}

@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -42,6 +43,6 @@ func (b BuiltIn) Describe(ctx context.Context, name string) (*linkv1.Account, er
 	cluster, err := b.Cluster(ctx, name)
 	account := proto.CloneOf(settings)
 	account.Cluster = cluster.IDs
-	account.DefaultNamespace = cluster.DefaultNamespace
+	account.DefaultNamespace = cmp.Or(settings.GetDefaultNamespace(), cluster.DefaultNamespace)
 	return account, err
 }

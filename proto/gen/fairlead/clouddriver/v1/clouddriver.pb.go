@@ -3308,6 +3308,7 @@ type BuiltInAccount struct {
 	// Who serves the name in the replica's repository of Kubernetes credentials.
 	Owner BuiltInAccount_Owner `protobuf:"varint,4,opt,name=owner,proto3,enum=fairlead.clouddriver.v1.BuiltInAccount_Owner" json:"owner,omitempty"`
 	// A Kubernetes account's ManagedAccount in JSON, in which the credentials are null. Unset if it is unknown.
+	// It also has defaultNamespace if Clouddriver itself gives a namespace to operations without one, as 2026.4 does.
 	Properties    *structpb.Struct `protobuf:"bytes,5,opt,name=properties,proto3" json:"properties,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3931,8 +3932,11 @@ type Account struct {
 	Tentative bool `protobuf:"varint,7,opt,name=tentative,proto3" json:"tentative,omitempty"`
 	// A key of WatchAccountsResponse.custom_kind_sets, or empty if the definition has all of the account's custom kinds.
 	CustomKindSet string `protobuf:"bytes,8,opt,name=custom_kind_set,json=customKindSet,proto3" json:"custom_kind_set,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The namespace of operations that specify none. It is empty if the agent has not reported it, or if the members of
+	// a group have different ones.
+	DefaultNamespace string `protobuf:"bytes,9,opt,name=default_namespace,json=defaultNamespace,proto3" json:"default_namespace,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -4017,6 +4021,13 @@ func (x *Account) GetTentative() bool {
 func (x *Account) GetCustomKindSet() string {
 	if x != nil {
 		return x.CustomKindSet
+	}
+	return ""
+}
+
+func (x *Account) GetDefaultNamespace() string {
+	if x != nil {
+		return x.DefaultNamespace
 	}
 	return ""
 }
@@ -6252,7 +6263,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x16HoldNewAccountsRequest\"s\n" +
 	"\x17HoldNewAccountsResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12<\n" +
-	"\baccounts\x18\x02 \x03(\v2 .fairlead.clouddriver.v1.AccountR\baccounts\"\xa3\x02\n" +
+	"\baccounts\x18\x02 \x03(\v2 .fairlead.clouddriver.v1.AccountR\baccounts\"\xd0\x02\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\n" +
@@ -6263,7 +6274,8 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x05group\x18\x05 \x01(\bR\x05group\x122\n" +
 	"\x15declared_custom_kinds\x18\x06 \x03(\tR\x13declaredCustomKinds\x12\x1c\n" +
 	"\ttentative\x18\a \x01(\bR\ttentative\x12&\n" +
-	"\x0fcustom_kind_set\x18\b \x01(\tR\rcustomKindSet\"\x17\n" +
+	"\x0fcustom_kind_set\x18\b \x01(\tR\rcustomKindSet\x12+\n" +
+	"\x11default_namespace\x18\t \x01(\tR\x10defaultNamespace\"\x17\n" +
 	"\x15ListNamespacesRequest\"`\n" +
 	"\x16ListNamespacesResponse\x12F\n" +
 	"\baccounts\x18\x01 \x03(\v2*.fairlead.clouddriver.v1.AccountNamespacesR\baccounts\"G\n" +

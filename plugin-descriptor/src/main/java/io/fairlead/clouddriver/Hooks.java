@@ -80,7 +80,8 @@ final class Hooks implements BeanPostProcessor {
     this.readHooks = new ReadHooks(beans, clouddriver, selfCheck);
     this.probes = new Probes(environment, address -> clouddriver.httpClient("clouddriver", address));
     this.accountHooks = new AccountHooks(beans, clouddriver, bridge, selfCheck);
-    this.rolloutHooks = new RolloutHooks(beans, clouddriver, bridge, selfCheck, isAgentAccount, isGroup);
+    this.rolloutHooks = new RolloutHooks(beans, clouddriver, bridge, selfCheck, isAgentAccount, isGroup,
+        name -> accounts().find(name));
     this.limiter = new HoldLimiter(
         HoldSettings.read(environment, HoldSettings.orcaReadTimeout(environment), selfCheck::addSettingError),
         System::nanoTime);

@@ -132,6 +132,13 @@ public final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
+  /** Returns the protocol's {@code Account} message if {@link #contains} is true, or else null. */
+  public JsonNode find(String name) {
+    synchronized (lock) {
+      return contains(name) ? accounts.get(name) : null;
+    }
+  }
+
   /** Reports whether the account is a group for which the bridge rolls out whole operations. */
   public boolean isGroup(String name) {
     synchronized (lock) {

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -27,6 +28,7 @@ final class BuiltInAccounts {
   private static final Pattern ACCENTS = Pattern.compile("\\p{InCombiningDiacriticalMarks}");
   private static final List<String> CREDENTIAL_PROPERTIES =
       List.of("kubeconfigContents", "kubeconfigFile", "oauthServiceAccount");
+  private static final Optional<String> DEFAULT_NAMESPACE = Clouddriver.findDefaultNamespace();
 
   /** In Clouddriver's order of precedence. */
   enum Source { STORED, CONFIGURED, OTHER_SOURCES, OTHER_PROVIDERS }
@@ -112,6 +114,7 @@ final class BuiltInAccounts {
       message.set("access", BridgeClient.JSON.valueToTree(ClouddriverAccounts.accessOf(account)));
       ObjectNode properties = BridgeClient.JSON.valueToTree(account);
       CREDENTIAL_PROPERTIES.stream().filter(properties::has).forEach(properties::putNull);
+      DEFAULT_NAMESPACE.ifPresent(namespace -> properties.put("defaultNamespace", namespace));
       return message.set("properties", properties);
     } catch (RuntimeException e) {
       return message; // Unknown permissions allow no replacement to grant anything.

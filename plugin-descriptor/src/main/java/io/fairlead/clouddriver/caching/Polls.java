@@ -11,6 +11,7 @@ import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -34,7 +35,7 @@ public final class Polls {
 
   /** Returns a proxy for the bean that creates the caching agents of an account. The bean has no interface. */
   public Object wrapDispatcher(Object dispatcher) {
-    return Subclasses.afterCall(dispatcher, Clouddriver.BUILD_CACHING_AGENTS,
+    return Subclasses.afterCall(dispatcher, Set.of(Clouddriver.BUILD_CACHING_AGENTS),
         (arguments, agents) -> wrapAgents((Credentials) arguments[0], (Collection<?>) agents));
   }
 

@@ -8,6 +8,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -30,6 +31,7 @@ public final class Clouddriver {
   static final String ACCOUNT_CREDENTIALS = KUBERNETES + "security.KubernetesNamedAccountCredentials";
   public static final String CREDENTIALS = KUBERNETES + "security.KubernetesCredentials";
   public static final String KIND = KUBERNETES + "description.manifest.KubernetesKind";
+  private static final String COORDINATES = KUBERNETES + "description.KubernetesCoordinates";
   public static final String CUSTOM_RESOURCE = KUBERNETES + "config.CustomKubernetesResource";
   private static final String SECURITY = "com.netflix.spinnaker.clouddriver.security.";
   public static final String REPOSITORY = SECURITY + "AccountDefinitionRepository";
@@ -119,6 +121,16 @@ public final class Clouddriver {
       throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
     } catch (ReflectiveOperationException e) {
       throw new IllegalStateException("this Clouddriver has no " + HTTP_CLIENT_PROVIDER, e);
+    }
+  }
+
+  /** Returns the namespace that Clouddriver gives to operations without one, unless it leaves that to kubectl. */
+  public static Optional<String> findDefaultNamespace() {
+    try {
+      Class<?> coordinates = Class.forName(COORDINATES, false, PrivilegedSpringPlugin.class.getClassLoader());
+      return Optional.of((String) coordinates.getField("DEFAULT_NAMESPACE").get(null));
+    } catch (ReflectiveOperationException e) {
+      return Optional.empty();
     }
   }
 

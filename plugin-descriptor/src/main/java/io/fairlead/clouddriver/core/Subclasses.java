@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver.core;
 
+import java.util.Set;
 import java.util.function.BiFunction;
 import java.util.function.Predicate;
 import org.aopalliance.intercept.MethodInterceptor;
@@ -9,9 +10,10 @@ import org.springframework.aop.framework.ProxyFactory;
 public final class Subclasses {
   private Subclasses() {}
 
-  /** Returns a proxy in which a function of the arguments and the result replaces the result of one method. */
-  public static Object afterCall(Object target, String method, BiFunction<Object[], Object, Object> replace) {
-    return around(target, method, (arguments, original) -> replace.apply(arguments, original.proceed()));
+  /** Returns a proxy in which a function of the arguments and the result replaces the results of some methods. */
+  public static Object afterCall(Object target, Set<String> methods, BiFunction<Object[], Object, Object> replace) {
+    return create(target, call -> methods.contains(call.getMethod().getName())
+        ? replace.apply(call.getArguments(), call.proceed()) : call.proceed());
   }
 
   /** Returns a proxy in which an interceptor handles the calls of one method. */

@@ -26,16 +26,30 @@ final class ClouddriverOperations {
 
   private ClouddriverOperations() {}
 
-  /** Returns the account of a Kubernetes operation, or null for any other operation. */
-  static String accountOf(Object operation) {
-    Field field = Clouddriver.isKubernetesClass(operation.getClass())
-        ? ReflectionUtils.findField(operation.getClass(), "description") : null;
-    Method getter = field == null ? null : ReflectionUtils.findMethod(field.getType(), "getCredentials");
-    if (getter == null) {
+  /** Returns the description of a Kubernetes operation, or null for any other operation. */
+  static Object descriptionOf(Object operation) {
+    Class<?> type = operation.getClass();
+    if (!Clouddriver.isKubernetesClass(type) || ReflectionUtils.findField(type, "description") == null) {
       return null;
     }
-    ReflectionUtils.makeAccessible(field);
-    Object credentials = ReflectionUtils.invokeMethod(getter, ReflectionUtils.getField(field, operation));
+    return Reflection.readField(operation, "description");
+  }
+
+  /** Returns the result of a description's getter, or null if there is no such description or getter. */
+  static Object readProperty(Object description, String getter) {
+    if (description == null || ReflectionUtils.findMethod(description.getClass(), getter) == null) {
+      return null;
+    }
+    return Reflection.callGetter(description, getter);
+  }
+
+  /** Returns the account of a Kubernetes operation, or null for any other operation. */
+  static String accountOf(Object operation) {
+    return accountOfDescription(descriptionOf(operation));
+  }
+
+  static String accountOfDescription(Object description) {
+    Object credentials = readProperty(description, "getCredentials");
     return credentials instanceof Credentials ? ((Credentials) credentials).getName() : null;
   }
 
@@ -44,33 +58,26 @@ final class ClouddriverOperations {
    * has already downloaded manifests from artifacts, and Clouddriver has expanded manifests of the kind List.
    */
   static List<Map<?, ?>> deployedManifests(Object operation) {
-    Field field = ReflectionUtils.findField(operation.getClass(), "description");
-    String type = field == null ? "" : field.getType().getName();
-    if (!type.equals(Clouddriver.DEPLOY_DESCRIPTION) && !type.equals(Clouddriver.RUN_JOB_DESCRIPTION)) {
+    Object description = descriptionOf(operation);
+    if (!hasType(description, Clouddriver.DEPLOY_DESCRIPTION) && !hasType(description, Clouddriver.RUN_JOB_DESCRIPTION)) {
       return List.of();
     }
-    ReflectionUtils.makeAccessible(field);
-    Object description = ReflectionUtils.getField(field, operation);
-    List<Object> manifests = new ArrayList<>();
-    if (ClassUtils.hasMethod(field.getType(), "getManifests")) {
-      Collection<?> listed = (Collection<?>) Reflection.callGetter(description, "getManifests");
-      manifests.addAll(Objects.requireNonNullElse(listed, List.of()));
-    }
-    if (manifests.isEmpty() && ClassUtils.hasMethod(field.getType(), "getManifest")) {
-      manifests.add(Reflection.callGetter(description, "getManifest"));
+    Collection<?> listed = (Collection<?>) readProperty(description, "getManifests");
+    List<Object> manifests = new ArrayList<>(Objects.requireNonNullElse(listed, List.of()));
+    if (manifests.isEmpty()) {
+      manifests.add(readProperty(description, "getManifest"));
     }
     return manifests.stream().filter(Map.class::isInstance).<Map<?, ?>>map(manifest -> (Map<?, ?>) manifest)
         .collect(Collectors.toList());
   }
 
+  static boolean hasType(Object description, String className) {
+    return description != null && description.getClass().getName().equals(className);
+  }
+
   /** Returns the "versioned" setting of a deploy operation, or null if it has none. */
   static Object versionedSetting(Object operation) {
-    Field field = ReflectionUtils.findField(operation.getClass(), "description");
-    if (field == null || !ClassUtils.hasMethod(field.getType(), "getVersioned")) {
-      return null;
-    }
-    ReflectionUtils.makeAccessible(field);
-    return Reflection.callGetter(ReflectionUtils.getField(field, operation), "getVersioned");
+    return readProperty(descriptionOf(operation), "getVersioned");
   }
 
   /** Returns the accounts that the Kubernetes operations of a task have named in its log. */

@@ -1,5 +1,7 @@
 package io.fairlead.clouddriver.rollout;
 
+import static io.fairlead.clouddriver.core.Maps.asMap;
+
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
 import io.fairlead.clouddriver.core.Clouddriver;
 import io.fairlead.clouddriver.core.Proxies;
@@ -10,6 +12,7 @@ import java.lang.reflect.Field;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
@@ -18,17 +21,22 @@ import org.springframework.util.ReflectionUtils;
 /**
  * Records the input from which Clouddriver converts each operation on a group, and converts that input again in another
  * process. The input has passed Clouddriver's preprocessors, validation and authorization, so these do not run again.
- * The bridge still checks the user's current permissions before it changes each member.
+ * The bridge still checks the user's current permissions before it changes each member. The result of each conversion
+ * also passes through {@link DefaultNamespaces}.
  */
 final class OperationInputs {
   private static final String FIND_CONVERTER = "getAtomicOperationConverter", CONVERT = "convertOperation";
+  /** Clouddriver validates and authorizes the result of this method, and then converts the input again. */
+  private static final String DESCRIBE = "convertDescription";
 
   private final Predicate<String> isGroup;
+  private final DefaultNamespaces namespaces;
   private final Map<Object, Checkpoint> checkpoints = Collections.synchronizedMap(new WeakHashMap<>());
   private volatile Object registry;
 
-  OperationInputs(Predicate<String> isGroup) {
+  OperationInputs(Predicate<String> isGroup, DefaultNamespaces namespaces) {
     this.isGroup = isGroup;
+    this.namespaces = namespaces;
   }
 
   /** Wraps the converters of Clouddriver's OperationsService. {@code onWarning} receives each failure. */
@@ -50,7 +58,8 @@ final class OperationInputs {
   /** Returns a subclass of the converter, because Clouddriver selects preprocessors by its declared return types. */
   private Object wrap(Object converter, String name, Consumer<String> onWarning) {
     try {
-      return Subclasses.afterCall(converter, CONVERT, (arguments, operation) -> record(name, arguments[0], operation));
+      return Subclasses.afterCall(converter, Set.of(DESCRIBE, CONVERT),
+          (arguments, result) -> afterConversion(name, arguments[0], result));
     } catch (LinkageError | RuntimeException e) {
       onWarning.accept(describeFailure(converter) + " (" + e.getClass().getName() + ")");
       return converter;
@@ -58,12 +67,24 @@ final class OperationInputs {
   }
 
   private static String describeFailure(Object bean) {
-    return "the plugin cannot extend " + bean.getClass().getName() + ", so its rollouts fail when Clouddriver restarts";
+    return "the plugin cannot extend " + bean.getClass().getName() + ", so its rollouts fail when Clouddriver "
+        + "restarts, and operations without a namespace can ignore defaultNamespace";
+  }
+
+  /** The result is an operation or its description. */
+  private Object afterConversion(String name, Object input, Object result) {
+    if (result instanceof AtomicOperation) {
+      namespaces.apply(asMap(input), ClouddriverOperations.descriptionOf(result));
+      record(name, input, result);
+    } else {
+      namespaces.apply(asMap(input), result);
+    }
+    return result;
   }
 
   @SuppressWarnings("unchecked")
-  private Object record(String name, Object input, Object operation) {
-    String account = operation == null ? null : ClouddriverOperations.accountOf(operation);
+  private void record(String name, Object input, Object operation) {
+    String account = ClouddriverOperations.accountOf(operation);
     if (account != null && isGroup.test(account)) {
       Checkpoint checkpoint = new Checkpoint();
       checkpoint.group = account;
@@ -72,7 +93,6 @@ final class OperationInputs {
       checkpoint.headers = RequestContext.headers();
       checkpoints.put(operation, checkpoint);
     }
-    return operation;
   }
 
   /** Returns the first checkpoint of an operation, or null if its input is unknown. */
@@ -85,9 +105,11 @@ final class OperationInputs {
     return convert(checkpoint.operation, checkpoint.input);
   }
 
-  private Object convert(String operation, Map<String, Object> input) throws ReflectiveOperationException {
-    return Reflection.call(Reflection.call(registry, FIND_CONVERTER, operation, Clouddriver.PROVIDER_NAME), CONVERT,
-        input);
+  private Object convert(String name, Map<String, Object> input) throws ReflectiveOperationException {
+    Object converter = Reflection.call(registry, FIND_CONVERTER, name, Clouddriver.PROVIDER_NAME);
+    Object operation = Reflection.call(converter, CONVERT, input);
+    namespaces.apply(input, ClouddriverOperations.descriptionOf(operation));
+    return operation;
   }
 
   /** Returns the operation of a checkpoint for another resource, such as "replicaSet web-v001". */

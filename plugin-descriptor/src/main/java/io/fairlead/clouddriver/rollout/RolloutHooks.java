@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver.rollout;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import io.fairlead.clouddriver.core.Beans;
 import io.fairlead.clouddriver.core.BridgeClient;
@@ -9,6 +10,7 @@ import io.fairlead.clouddriver.core.SplitService;
 import io.fairlead.clouddriver.execute.AgentJobExecutor;
 import io.fairlead.clouddriver.holds.HoldLimiter;
 import java.io.IOException;
+import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
@@ -28,7 +30,8 @@ public final class RolloutHooks {
   private volatile OperationInterceptor operations;
 
   public RolloutHooks(DefaultListableBeanFactory beans, Clouddriver clouddriver, BridgeClient bridge,
-      SelfCheck selfCheck, Predicate<String> isAgentAccount, Predicate<String> isGroup) {
+      SelfCheck selfCheck, Predicate<String> isAgentAccount, Predicate<String> isGroup,
+      Function<String, JsonNode> findAccount) {
     this.beans = beans;
     this.clouddriver = clouddriver;
     this.bridge = bridge;
@@ -38,7 +41,7 @@ public final class RolloutHooks {
     this.leases = new TaskLeases(bridge, SplitService.runsOperations(beans.getBean(Environment.class)));
     this.stages =
         new StageReporter(bridge, this::createOrcaClient, selfCheck::setOrcaError, StageReporter.LIST_INTERVAL);
-    this.inputs = new OperationInputs(isGroup);
+    this.inputs = new OperationInputs(isGroup, new DefaultNamespaces(findAccount));
   }
 
   public void registerBeans() {
@@ -53,7 +56,7 @@ public final class RolloutHooks {
     operations.install(controller, selfCheck::addWarning);
   }
 
-  /** Records the inputs that OperationsService converts, so that another process can resume a rollout. */
+  /** Intercepts the conversions of OperationsService, to keep default namespaces and to resume rollouts. */
   public void extendService(Object service) {
     inputs.install(service, selfCheck::addWarning);
   }

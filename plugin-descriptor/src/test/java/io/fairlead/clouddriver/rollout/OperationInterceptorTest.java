@@ -81,7 +81,7 @@ class OperationInterceptorTest {
     rollouts = new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, "fleet"::equals,
         () -> new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO),
         new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, new FakeStages()),
-        new TaskLeases(null, true), new OperationInputs("fleet"::equals));
+        new TaskLeases(null, true), new OperationInputs("fleet"::equals, new DefaultNamespaces(name -> null)));
     rollouts.install(controller, warnings::add);
   }
 

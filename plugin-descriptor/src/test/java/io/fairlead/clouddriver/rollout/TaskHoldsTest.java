@@ -100,7 +100,8 @@ class TaskHoldsTest {
         new HoldLimiter(new HoldSettings(enabled, Duration.ofHours(1), Duration.ofSeconds(30), 4), now::get);
     new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, account -> false, () -> null,
         new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1), stages),
-        new TaskLeases(null, true), new OperationInputs(account -> false)).install(replica, warning -> {});
+        new TaskLeases(null, true), new OperationInputs(account -> false, new DefaultNamespaces(name -> null)))
+        .install(replica, warning -> {});
     return replica;
   }
 

@@ -15,7 +15,7 @@ public class FakeOperation implements AtomicOperation<Object> {
     KubernetesNamedAccountCredentials credentials;
 
     /** A null account leaves the description without credentials. */
-    void setAccount(String account) {
+    public void setAccount(String account) {
       if (account != null) {
         ManagedAccount managed = new ManagedAccount();
         managed.name = account;
