@@ -5,7 +5,7 @@
  * <p>Invariants:
  * <ul>
  *   <li>This package depends on no other package of the plugin.
- *   <li>{@link io.fairlead.clouddriver.core.Clouddriver} lists every Clouddriver type that any package uses.
+ *   <li>The file hooks.txt lists every class and member of Clouddriver that any package reaches by name.
  *   <li>A failed call to the bridge is a {@code NotStartedException} only if the bridge has provably started nothing.
  *   <li>A user whose permissions cannot be read is unknown, which grants nothing.
  * </ul>
