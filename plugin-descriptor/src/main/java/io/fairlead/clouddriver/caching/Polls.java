@@ -74,13 +74,11 @@ public final class Polls {
   private static Object poll(Credentials account, Object agent, Method loadData, Object[] arguments)
       throws ReflectiveOperationException {
     requireNamespaces(account);
-    PollScope.enter();
-    try {
+    try (PollScope scope = PollScope.enter()) {
       Object result = loadData.invoke(agent, arguments);
+      scope.requireComplete();
       requireNamespaces(account); // Clouddriver refreshes the namespaces in the background.
       return result;
-    } finally {
-      PollScope.leave();
     }
   }
 

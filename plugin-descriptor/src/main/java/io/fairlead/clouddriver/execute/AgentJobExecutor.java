@@ -184,7 +184,8 @@ public final class AgentJobExecutor implements JobExecutor {
       output = emptyOutput(consumer);
     }
     if (PollScope.isActive() && !success && !command.isOnlyDenied()) {
-      throw new JobExecutionException("Fairlead: keeping the cached resources: " + command.error().trim(), null);
+      throw PollScope.fail(
+          new JobExecutionException("Fairlead: keeping the cached resources: " + command.error().trim(), null));
     }
     if (success && !readOnly) {
       TaskWarnings.addToTaskLog(command.error());

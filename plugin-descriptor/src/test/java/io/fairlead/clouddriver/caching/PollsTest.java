@@ -163,6 +163,14 @@ class PollsTest {
   }
 
   @Test
+  void failsPollEvenIfTheCachingAgentCatchesTheFailure() {
+    CachingAgent agent =
+        build(new FakeAgent("Core", () -> assertThrows(JobExecutionException.class, this::listPods))).get(0);
+    respond("the agent is not connected", "{\"code\":1}");
+    assertThrows(JobExecutionException.class, () -> agent.loadData(null));
+  }
+
+  @Test
   void failsPollIfNamespacesAreUnknownBeforeOrAfterIt() {
     CachingAgent losesNamespaces = build(new FakeAgent("Core", () -> account.namespaces = List.of())).get(0);
     assertThrows(IllegalStateException.class, () -> losesNamespaces.loadData(null));
