@@ -90,6 +90,8 @@ type stage struct {
 	// dynamicTarget, if set, makes the stage run the commands of planForTarget on each member's target.
 	dynamicTarget *clouddriverv1.RolloutRequest_DynamicTarget
 	planForTarget func(manifestName string) []command
+	// stableTimeoutMinutes is the stage's stableManifestTimeoutMinutes.
+	stableTimeoutMinutes string
 	// onFrame, if set, receives each frame.
 	onFrame func(*clouddriverv1.RolloutResponse)
 
@@ -138,7 +140,7 @@ func (s *stage) request(plannedWave uint32) *clouddriverv1.RolloutRequest {
 	m := &clouddriverv1.RolloutRequest{
 		Id: s.id, Account: s.group, Operation: s.operation, Task: "task-" + s.id, Recorded: s.recorded,
 		AgeMs: uint64(time.Since(s.started).Milliseconds()), PlannedWave: plannedWave, Execution: s.execution,
-		DynamicTarget: s.dynamicTarget,
+		DynamicTarget: s.dynamicTarget, StableManifestTimeoutMinutes: s.stableTimeoutMinutes,
 	}
 	for _, member := range slices.Sorted(maps.Keys(s.plans)) {
 		p := &clouddriverv1.RolloutRequest_Plan{Member: member, Disconnected: s.plans[member].isDisconnected}

@@ -103,6 +103,37 @@ func TestHealth_DefaultTimeoutCountsTimeWithoutProgress(t *testing.T) {
 	}
 }
 
+func TestHealth_UsesTimeoutOfStage(t *testing.T) {
+	for name, c := range map[string]struct {
+		minutes, want string
+		healthyAfter  time.Duration
+	}{
+		"longer than the group's":  {minutes: "45", healthyAfter: 40 * time.Minute},
+		"shorter than the group's": {minutes: "2", healthyAfter: 150 * time.Second, want: "not healthy after 2m0s"},
+		"zero":                     {minutes: "0", want: `stableManifestTimeoutMinutes: "0" is invalid`},
+		"a duration":               {minutes: "5m", want: `stableManifestTimeoutMinutes: "5m" is invalid`},
+	} {
+		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
+			w.specs[0].ReadinessTimeout = 3 * time.Minute
+			w.specs[0].LastWaveReadinessTimeout = 30 * time.Minute
+			start := time.Now()
+			w.intercept = func(member string, op *linkv1.Operation) (outcome *linkv1.Outcome, output string, _ error) {
+				if !op.GetGet().GetDiagnose() || time.Since(start) >= c.healthyAfter {
+					return nil, "", nil
+				}
+				w.withLock(func() { outcome, output = w.clusters[member].run(op) })
+				live := fromJSON(output)
+				live["status"] = fromJSON(fmt.Sprintf(`{"observedGeneration":%d}`, live.Generation()))
+				return outcome, toJSON(live), nil
+			}
+
+			s := deployStage(applyWeb("1"))
+			s.stableTimeoutMinutes = c.minutes
+			expectText(t, w.rollOut(t, s), c.want)
+		})
+	}
+}
+
 func TestTimeout_IsHonoredDuringDatabaseOutage(t *testing.T) {
 	for name, f := range map[string]fault{"full": rejectQuery, "hanging": hangQuery} {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {

@@ -67,6 +67,9 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	case existing == nil && m.GetRecorded():
 		return fail("the operation was interrupted: %s", journal.ErrNotRecorded)
 	}
+	if req.Spec, err = withStageTimeout(spec, m.GetStableManifestTimeoutMinutes()); err != nil {
+		return fail("%s; nothing was changed", err)
+	}
 	if err := d.authorizeRollout(ctx, members, existing); errors.Is(err, registry.ErrRolesUnknown) {
 		return err
 	} else if err != nil {

@@ -1201,8 +1201,10 @@ type RolloutRequest struct {
 	Access *UserAccess `protobuf:"bytes,13,opt,name=access,proto3" json:"access,omitempty"`
 	// Set in every call if the stage selects a version by criteria.
 	DynamicTarget *RolloutRequest_DynamicTarget `protobuf:"bytes,14,opt,name=dynamic_target,json=dynamicTarget,proto3" json:"dynamic_target,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The stage's field of the same name, as text. Empty if the stage does not set it.
+	StableManifestTimeoutMinutes string `protobuf:"bytes,15,opt,name=stable_manifest_timeout_minutes,json=stableManifestTimeoutMinutes,proto3" json:"stable_manifest_timeout_minutes,omitempty"`
+	unknownFields                protoimpl.UnknownFields
+	sizeCache                    protoimpl.SizeCache
 }
 
 func (x *RolloutRequest) Reset() {
@@ -1331,6 +1333,13 @@ func (x *RolloutRequest) GetDynamicTarget() *RolloutRequest_DynamicTarget {
 		return x.DynamicTarget
 	}
 	return nil
+}
+
+func (x *RolloutRequest) GetStableManifestTimeoutMinutes() string {
+	if x != nil {
+		return x.StableManifestTimeoutMinutes
+	}
+	return ""
 }
 
 type RolloutResponse struct {
@@ -5980,7 +5989,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06shared\x18\x03 \x01(\bR\x06shared\x12!\n" +
 	"\fneeds_member\x18\x04 \x01(\bR\vneedsMember\x127\n" +
 	"\x06health\x18\x05 \x01(\v2\x1f.fairlead.clouddriver.v1.HealthR\x06health\x12\x16\n" +
-	"\x06denied\x18\x06 \x01(\bR\x06denied\"\x89\b\n" +
+	"\x06denied\x18\x06 \x01(\bR\x06denied\"\xd0\b\n" +
 	"\x0eRolloutRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1c\n" +
@@ -5996,7 +6005,8 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\fplanned_wave\x18\v \x01(\rR\vplannedWave\x12 \n" +
 	"\vapplication\x18\f \x01(\tR\vapplication\x12;\n" +
 	"\x06access\x18\r \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\x12\\\n" +
-	"\x0edynamic_target\x18\x0e \x01(\v25.fairlead.clouddriver.v1.RolloutRequest.DynamicTargetR\rdynamicTarget\x1a\xe4\x01\n" +
+	"\x0edynamic_target\x18\x0e \x01(\v25.fairlead.clouddriver.v1.RolloutRequest.DynamicTargetR\rdynamicTarget\x12E\n" +
+	"\x1fstable_manifest_timeout_minutes\x18\x0f \x01(\tR\x1cstableManifestTimeoutMinutes\x1a\xe4\x01\n" +
 	"\rDynamicTarget\x12\x1a\n" +
 	"\bcriteria\x18\x01 \x01(\tR\bcriteria\x12#\n" +
 	"\rmanifest_name\x18\x02 \x01(\tR\fmanifestName\x12\x1a\n" +

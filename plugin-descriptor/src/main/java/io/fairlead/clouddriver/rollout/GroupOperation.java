@@ -21,6 +21,7 @@ import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
 import java.util.function.Function;
@@ -38,6 +39,8 @@ final class GroupOperation implements AtomicOperation<Object> {
   static final String START_PHASE = "FAIRLEAD_START";
   /** How long the bridge or its database may be unavailable before and after the rollout has started. */
   static final Duration START_TIMEOUT = Duration.ofMinutes(2), RESUME_TIMEOUT = Duration.ofMinutes(5);
+  /** The name of a field both in the stage and in the protocol's {@code RolloutRequest}. */
+  private static final String STABLE_TIMEOUT = "stableManifestTimeoutMinutes";
   private static final Logger log = LoggerFactory.getLogger(GroupOperation.class);
 
   /** Released when the task has been marked as a rollout. */
@@ -169,6 +172,9 @@ final class GroupOperation implements AtomicOperation<Object> {
     }
     request.putAll(Map.of("id", id, "account", group, "operation", name(), "task", task.getId()));
     RequestContext.addCaller(request);
+    if (checkpoint != null && checkpoint.input != null) {
+      request.put(STABLE_TIMEOUT, Objects.toString(checkpoint.input.get(STABLE_TIMEOUT), ""));
+    }
     while (true) {
       plans.addTo(request);
       if (checkpoint != null) {
