@@ -24,7 +24,7 @@ const (
 	// spinnakerCloneVariable names a clone of Spinnaker's repository, which stands in for GitHub.
 	spinnakerCloneVariable = "FAIRLEAD_SPINNAKER_CLONE"
 	// quickstartTag is the tag in docs/quickstart/kustomization.yml.
-	quickstartTag = "2026.2.3"
+	quickstartTag = "2026.2.6"
 	// quickstartGate is where the page forwards Gate to.
 	quickstartGate        = "127.0.0.1:8084"
 	quickstartStepTimeout = 20 * time.Minute

@@ -38,7 +38,7 @@ spec:
           image: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
           env:
             # In SQL mode, the database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
-            # Releases of spinnaker-kustomize up to 2026.2 name the Service mariadb. Its main branch names it mysql.
+            # Releases of spinnaker-kustomize up to 2026.2 name the Service mariadb. Later ones name it mysql.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mariadb:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}
             # Uncomment if the fairlead-keys Secret contains the database's CA certificate:

@@ -131,6 +131,7 @@ func upstreamTier() Plan {
 		{Steps: []Step{
 			suiteStep("hooks"), withRunPattern(suiteStep("endtoend"), "^TestEndToEnd_ThroughClouddriver$"),
 			withRunPattern(suiteStep("pipelines"), "^Test("+basicTests+")$"), extended, suiteStep("migrate"),
+			withRunPattern(suiteStep("operations"), "^TestDefaultNamespace_"),
 		}},
 	}}
 }
