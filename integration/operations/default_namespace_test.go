@@ -63,7 +63,10 @@ func newNamespaceFixture(t *testing.T, version string) *namespaceFixture {
 
 	admin, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	groups := []string{`{"name": "uniform", "accounts": ["shop"]}`, `{"name": "mixed", "accounts": ["shop", "limited"]}`}
+	groups := []string{ // Without health checks, no wave soaks.
+		`{"name": "uniform", "accounts": ["shop"], "readinessTimeout": "0s"}`,
+		`{"name": "mixed", "accounts": ["shop", "limited"], "readinessTimeout": "0s"}`,
+	}
 	for _, definition := range groups {
 		_, err := admin.SetGroup(ctx, connect.NewRequest(&adminv1.SetGroupRequest{Definition: definition}))
 		must.NoError(t, err)
