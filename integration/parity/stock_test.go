@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv/golden"
@@ -67,7 +68,7 @@ func testStockBugs(t *testing.T, s *suite) {
 	}
 	t.Run("stock keeps the last object of a kind", func(t *testing.T) {
 		for _, p := range s.pairs {
-			for account, want := range map[string]bool{p.stock: true, p.agent: false} {
+			for account, want := range map[string]bool{p.stock: keepsLastObject(s.Clouddriver.Version), p.agent: false} {
 				response, err := s.get(t.Context(), "/serverGroups/"+account+"/parity/cronJob%20never")
 				must.NoError(t, err)
 				if exists := !isEmpty(response); exists != want {
@@ -76,6 +77,15 @@ func testStockBugs(t *testing.T, s *suite) {
 			}
 		}
 	})
+}
+
+// keepsLastObject reports whether a release never evicts the last object of a kind. A build of main has the fix.
+func keepsLastObject(release string) bool {
+	parsed, err := version.ParseGeneric(release)
+	if err != nil {
+		return false
+	}
+	return parsed.LessThan(version.MustParseGeneric("2026.2.4")) || parsed.EqualTo(version.MustParseGeneric("2026.3.0"))
 }
 
 // listNames returns the entries of a list in a view. For an entry that is an object, it returns the object's name.
