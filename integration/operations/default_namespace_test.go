@@ -120,7 +120,9 @@ func newDeployment(name, namespace string) map[string]any {
 
 // newOperation returns an operation on a Deployment, without a namespace.
 func newOperation(operation, account, name string, fields map[string]any) testenv.Op {
-	description := map[string]any{"account": account, "cloudProvider": "kubernetes", "manifestName": "deployment " + name}
+	description := map[string]any{
+		"account": account, "cloudProvider": "kubernetes", "manifestName": "deployment " + name,
+	}
 	maps.Copy(description, fields)
 	return testenv.Op{operation: description}
 }
@@ -147,7 +149,8 @@ func (f *namespaceFixture) testOperations(t *testing.T, account, namespace strin
 	must.NoError(t, f.run(t, testenv.Deploy(account, "shop", newDeployment(name, ""))))
 	selector := map[string]any{"key": "app", "kind": "EQUALS", "values": []any{name}}
 	must.NoError(t, f.run(t, newOperation("deleteManifest", account, name, map[string]any{
-		"manifestName": nil, "kinds": []any{"deployment"}, "labelSelectors": map[string]any{"selectors": []any{selector}},
+		"manifestName": nil, "kinds": []any{"deployment"},
+		"labelSelectors": map[string]any{"selectors": []any{selector}},
 	})))
 	f.expectReplicas(t, name, map[string]int32{"default": 1})
 }
@@ -192,7 +195,8 @@ func (f *namespaceFixture) testClusterScoped(t *testing.T) {
 	if !hasNamespace() {
 		t.Fatal("the namespace was not created")
 	}
-	must.NoError(t, f.run(t, newOperation("deleteManifest", "uniform", "", map[string]any{"manifestName": "namespace new"})))
+	target := map[string]any{"manifestName": "namespace new"}
+	must.NoError(t, f.run(t, newOperation("deleteManifest", "uniform", "", target)))
 	if hasNamespace() {
 		t.Error("the namespace was not deleted")
 	}

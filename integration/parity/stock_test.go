@@ -67,8 +67,9 @@ func testStockBugs(t *testing.T, s *suite) {
 		}
 	}
 	t.Run("stock keeps the last object of a kind", func(t *testing.T) {
+		hasBug := keepsLastObject(s.Clouddriver.Version)
 		for _, p := range s.pairs {
-			for account, want := range map[string]bool{p.stock: keepsLastObject(s.Clouddriver.Version), p.agent: false} {
+			for account, want := range map[string]bool{p.stock: hasBug, p.agent: false} {
 				response, err := s.get(t.Context(), "/serverGroups/"+account+"/parity/cronJob%20never")
 				must.NoError(t, err)
 				if exists := !isEmpty(response); exists != want {

@@ -1,5 +1,5 @@
-// Package sbom writes CycloneDX software bills of materials. It lists the libraries that the Go linker or Maven recorded
-// in each file, so an SBOM describes the shipped bytes and does not depend on the machine that wrote it.
+// Package sbom writes CycloneDX software bills of materials. It lists the libraries that the Go linker or Maven
+// recorded in each file, so an SBOM describes the shipped bytes and does not depend on the machine that wrote it.
 package sbom
 
 import (
