@@ -59,7 +59,8 @@ final class ClouddriverOperations {
    */
   static List<Map<?, ?>> deployedManifests(Object operation) {
     Object description = descriptionOf(operation);
-    if (!hasType(description, Clouddriver.DEPLOY_DESCRIPTION) && !hasType(description, Clouddriver.RUN_JOB_DESCRIPTION)) {
+    boolean isDeploy = hasType(description, Clouddriver.DEPLOY_DESCRIPTION);
+    if (!isDeploy && !hasType(description, Clouddriver.RUN_JOB_DESCRIPTION)) {
       return List.of();
     }
     Collection<?> listed = (Collection<?>) readProperty(description, "getManifests");

@@ -20,7 +20,8 @@ import java.util.function.Function;
  * validates that namespace, as it does for a built-in account.
  */
 final class DefaultNamespaces {
-  private static final List<String> TARGET_GETTERS = List.of("getPointCoordinates", "getAllCoordinates", "getCoordinates");
+  private static final List<String> TARGET_GETTERS =
+      List.of("getPointCoordinates", "getAllCoordinates", "getCoordinates");
 
   /** Returns the protocol's {@code Account} message, or null for a built-in account. */
   private final Function<String, JsonNode> findAccount;
@@ -130,8 +131,8 @@ final class DefaultNamespaces {
   }
 
   private static IllegalArgumentException rejection(String account, String reason) {
-    return new IllegalArgumentException("account \"" + account + "\": cannot use the account's default namespace, because "
-        + reason + "; set the namespace in the stage or the manifest; nothing was changed");
+    return new IllegalArgumentException("account \"" + account + "\": cannot use the account's default namespace, "
+        + "because " + reason + "; set the namespace in the stage or the manifest; nothing was changed");
   }
 
   private static List<?> asList(Object value) {

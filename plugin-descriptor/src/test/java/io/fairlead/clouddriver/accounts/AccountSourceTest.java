@@ -269,7 +269,8 @@ class AccountSourceTest {
   void keepsWatchingAfterError() throws InterruptedException {
     Settings settings = bridge.settings(Duration.ofSeconds(10));
     AtomicBoolean hasFailed = new AtomicBoolean();
-    AccountWatcher accounts = new AccountWatcher(new BridgeClient(settings), settings, true, Map::of, Map::of, status -> {
+    BridgeClient client = new BridgeClient(settings);
+    AccountWatcher accounts = new AccountWatcher(client, settings, true, Map::of, Map::of, status -> {
       if (!hasFailed.getAndSet(true)) {
         throw new OutOfMemoryError();
       }
