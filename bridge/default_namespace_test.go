@@ -136,6 +136,13 @@ func TestCopy_KeepsDefaultNamespaceOfClouddriver(t *testing.T) {
 			}
 
 			putAccount("original", 1)
+			if !isScanned {
+				b.WaitFor("the plan warns about Run Job stages", func() bool {
+					_, plan := b.Post("/fairlead.admin.v1.AdminService/PlanMigration",
+						`{"scope": {"accounts": ["*"], "clouddriver": true, "compare": true}}`)
+					return strings.Contains(plan, `runs Jobs without a namespace in \"shop\"`)
+				})
+			}
 			b.WaitFor("the account is copied", func() bool {
 				if !isScanned {
 					b.Post("/fairlead.admin.v1.AdminService/ApplyMigration",

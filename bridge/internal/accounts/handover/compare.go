@@ -53,12 +53,13 @@ type comparer struct {
 
 	// account is nil if the owner's settings are unknown.
 	account      *linkv1.Account
+	warnings     []string
 	accountErr   error
 	listDeployed func() ([]*linkv1.DeployedResource, error)
 }
 
 func (p *comparer) readOwner(ctx context.Context) {
-	p.account, p.accountErr = p.owner.Describe(ctx, p.name)
+	p.account, p.warnings, p.accountErr = p.owner.Describe(ctx, p.name)
 	p.listDeployed = sync.OnceValues(func() ([]*linkv1.DeployedResource, error) {
 		return p.owner.Deployed(ctx, p.account)
 	})
@@ -95,6 +96,7 @@ func (p *comparer) compare(ctx context.Context, candidate Candidate) (c *Compari
 			c.addSetting(p.owner, change)
 		}
 	}
+	c.Warnings = append(c.Warnings, p.warnings...)
 	c.addGaps(p.owner, p.records, declared)
 	if err := p.compareClusters(ctx, c, candidate, declared); err != nil {
 		c.add(SubjectUnchecked, err.Error(), retryFix)

@@ -33,8 +33,8 @@ func newFakeSide() *fakeSide {
 
 func (*fakeSide) String() string { return "the fake" }
 
-func (f *fakeSide) Describe(context.Context, string) (*linkv1.Account, error) {
-	return f.account, f.err
+func (f *fakeSide) Describe(context.Context, string) (*linkv1.Account, []string, error) {
+	return f.account, nil, f.err
 }
 
 func (f *fakeSide) Deployed(context.Context, *linkv1.Account) ([]*linkv1.DeployedResource, error) {

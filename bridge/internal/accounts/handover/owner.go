@@ -16,9 +16,9 @@ import (
 type Owner interface {
 	// String returns the owner's name in messages, such as "the built-in account".
 	fmt.Stringer
-	// Describe returns the account with its cluster and default namespace. With an error, it returns the parts that are
-	// known, or nil.
-	Describe(ctx context.Context, name string) (*linkv1.Account, error)
+	// Describe returns the account with its cluster and default namespace, and warnings about behavior that no agent
+	// can inherit. With an error, it returns the parts that are known, or nil.
+	Describe(ctx context.Context, name string) (account *linkv1.Account, warnings []string, err error)
 	// Deployed lists the resources that Spinnaker has deployed in the account.
 	Deployed(ctx context.Context, account *linkv1.Account) ([]*linkv1.DeployedResource, error)
 	// Denied returns the part of access that the owner lacks.
@@ -35,14 +35,21 @@ type BuiltIn struct {
 func (BuiltIn) String() string { return "the built-in account" }
 
 // Describe implements Owner.
-func (b BuiltIn) Describe(ctx context.Context, name string) (*linkv1.Account, error) {
+func (b BuiltIn) Describe(ctx context.Context, name string) (*linkv1.Account, []string, error) {
 	settings, err := b.Index.Settings(ctx, name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	cluster, err := b.Cluster(ctx, name)
 	account := proto.CloneOf(settings)
 	account.Cluster = cluster.IDs
 	account.DefaultNamespace = cmp.Or(settings.GetDefaultNamespace(), cluster.DefaultNamespace)
-	return account, err
+	if err != nil || account.GetDefaultNamespace() == cluster.DefaultNamespace {
+		return account, nil, err
+	}
+
+	warning := fmt.Sprintf("%s runs Jobs without a namespace in %q, and all other stages in %q; an agent has only one "+
+		"default namespace, so set the namespace in the manifests of Run Job stages",
+		b, cluster.DefaultNamespace, account.GetDefaultNamespace())
+	return account, []string{warning}, nil
 }

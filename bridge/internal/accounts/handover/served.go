@@ -20,7 +20,7 @@ import (
 func (s *Service) compareServed(ctx context.Context, declared *linkv1.Account,
 	match *builtin.Match) (c *Comparison, isDefined bool) {
 	owner := s.opts.BuiltIn
-	account, err := owner.Describe(ctx, declared.GetName())
+	account, _, err := owner.Describe(ctx, declared.GetName())
 	c = &Comparison{}
 	if errors.Is(err, builtin.ErrNotDefined) {
 		return c, false
@@ -169,7 +169,7 @@ func (s *Service) InheritedSettings(ctx context.Context, name string) (map[strin
 		return nil, err
 	}
 
-	account, err := s.opts.BuiltIn.Describe(ctx, name)
+	account, _, err := s.opts.BuiltIn.Describe(ctx, name)
 	if errors.Is(err, inspect.ErrNoPlugin) {
 		return nil, errClouddriverDown
 	}

@@ -43,8 +43,8 @@ func newArmoryOwner(step Step, cache *definitions.Cache) *armoryOwner {
 func (*armoryOwner) String() string { return "the Armory Scale Agent" }
 
 // Describe implements handover.Owner.
-func (o *armoryOwner) Describe(context.Context, string) (*linkv1.Account, error) {
-	return o.account, nil
+func (o *armoryOwner) Describe(context.Context, string) (*linkv1.Account, []string, error) {
+	return o.account, nil, nil
 }
 
 // Deployed implements handover.Owner.
