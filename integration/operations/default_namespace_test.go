@@ -28,13 +28,16 @@ func TestDefaultNamespace_AppliesInEveryRelease(t *testing.T) {
 			t.Run("account with a list of namespaces", func(t *testing.T) { f.testOperations(t, "limited", "limited") })
 			t.Run("group with one namespace", func(t *testing.T) { f.testOperations(t, "uniform", "shop") })
 			t.Run("group with two namespaces", f.testMixedGroup)
+			t.Run("rollout strategy", f.testStrategy)
+			t.Run("excluded default namespace", f.testExcludedNamespace)
 			t.Run("explicit namespaces", f.testExplicitNamespaces)
 			t.Run("cluster-scoped resource", f.testClusterScoped)
 		})
 	}
 }
 
-// namespaceFixture has the accounts shop and limited in one cluster. Each has the default namespace with its name.
+// namespaceFixture has three accounts in one cluster. Each has the default namespace with its name, and the account
+// "excluded" does not allow that namespace.
 type namespaceFixture struct {
 	rest *testenv.REST
 	kube kubernetes.Interface
@@ -47,7 +50,9 @@ func addNamespaceAccounts(config map[string]any) {
 	maps.Copy(shop, map[string]any{"name": "shop", "defaultNamespace": "shop"})
 	limited := maps.Clone(shop)
 	maps.Copy(limited, map[string]any{"name": "limited", "defaultNamespace": "limited", "namespaces": []any{"limited"}})
-	section["accounts"] = append(accounts, shop, limited)
+	excluded := maps.Clone(limited)
+	maps.Copy(excluded, map[string]any{"name": "excluded", "defaultNamespace": "excluded"})
+	section["accounts"] = append(accounts, shop, limited, excluded)
 }
 
 func newNamespaceFixture(t *testing.T, version string) *namespaceFixture {
@@ -57,7 +62,7 @@ func newNamespaceFixture(t *testing.T, version string) *namespaceFixture {
 	ctx := must.Context(t, 2*time.Minute)
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
-	for _, namespace := range []string{"shop", "limited"} {
+	for _, namespace := range []string{"shop", "limited", "excluded"} {
 		must.NoError(t, (&scenario.Application{Kube: kube, Namespace: namespace}).EnsureNamespace(ctx))
 	}
 
@@ -66,12 +71,13 @@ func newNamespaceFixture(t *testing.T, version string) *namespaceFixture {
 	groups := []string{ // Without health checks, no wave soaks.
 		`{"name": "uniform", "accounts": ["shop"], "readinessTimeout": "0s"}`,
 		`{"name": "mixed", "accounts": ["shop", "limited"], "readinessTimeout": "0s"}`,
+		`{"name": "partial", "accounts": ["limited", "excluded"], "readinessTimeout": "0s"}`,
 	}
 	for _, definition := range groups {
 		_, err := admin.SetGroup(ctx, connect.NewRequest(&adminv1.SetGroupRequest{Definition: definition}))
 		must.NoError(t, err)
 	}
-	for _, account := range []string{"shop", "limited", "uniform", "mixed"} {
+	for _, account := range []string{"shop", "limited", "excluded", "uniform", "mixed", "partial"} {
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 			return env.REST().Get(ctx, "/credentials/"+account, new(map[string]any))
 		}))
@@ -165,10 +171,50 @@ func (f *namespaceFixture) testMixedGroup(t *testing.T) {
 		f.expectReplicas(t, "mixed", map[string]int32{"default": 1, "shop": 2, "limited": 2})
 		return
 	}
-	if !strings.Contains(err.Error(), "its members have different default namespaces") {
+	if !strings.Contains(err.Error(), "the members have no common default namespace") {
 		t.Errorf("the scale failed without its reason: %v", err)
 	}
 	f.expectReplicas(t, "mixed", map[string]int32{"default": 1, "shop": 1, "limited": 1})
+}
+
+// testStrategy sends the stage's settings as Orca does. Orca would then disable old versions in only one namespace.
+func (f *namespaceFixture) testStrategy(t *testing.T) {
+	deploy := func(group string) error {
+		replicaSet := newDeployment(group+"-versioned", "")
+		replicaSet["kind"] = "ReplicaSet"
+		op := testenv.Deploy(group, "shop", replicaSet)
+		op["deployManifest"].(map[string]any)["trafficManagement"] = map[string]any{
+			"enabled": true, "options": map[string]any{"strategy": "bluegreen"},
+		}
+		return f.run(t, op)
+	}
+	must.NoError(t, deploy("uniform"))
+
+	const want = `would go to "limited" in limited and to "shop" in shop`
+	if err := deploy("mixed"); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want an error with %s", err, want)
+	}
+	list, err := f.kube.AppsV1().ReplicaSets(metav1.NamespaceAll).List(t.Context(),
+		metav1.ListOptions{LabelSelector: "app=mixed-versioned"})
+	must.NoError(t, err)
+	if len(list.Items) > 0 {
+		t.Errorf("the rejected deploy created %d ReplicaSets", len(list.Items))
+	}
+}
+
+// testExcludedNamespace expects a group to reject a deploy in exactly the releases in which its member does.
+func (f *namespaceFixture) testExcludedNamespace(t *testing.T) {
+	accountErr := f.run(t, testenv.Deploy("excluded", "shop", newDeployment("through-account", "")))
+	groupErr := f.run(t, testenv.Deploy("partial", "shop", newDeployment("through-group", "")))
+	if accountErr == nil {
+		must.NoError(t, groupErr)
+		f.expectReplicas(t, "through-group", map[string]int32{"excluded": 1, "limited": 1})
+		return
+	}
+	if groupErr == nil || !strings.Contains(groupErr.Error(), `exclude its default namespace "excluded"`) {
+		t.Errorf("the account failed with %v, but the group with %v", accountErr, groupErr)
+	}
+	f.expectReplicas(t, "through-group", map[string]int32{})
 }
 
 func (f *namespaceFixture) testExplicitNamespaces(t *testing.T) {

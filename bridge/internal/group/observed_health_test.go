@@ -107,11 +107,15 @@ func TestHealth_UsesTimeoutOfStage(t *testing.T) {
 	for name, c := range map[string]struct {
 		minutes, want string
 		healthyAfter  time.Duration
+		isJob         bool
 	}{
 		"longer than the group's":  {minutes: "45", healthyAfter: 40 * time.Minute},
 		"shorter than the group's": {minutes: "2", healthyAfter: 150 * time.Second, want: "not healthy after 2m0s"},
-		"zero":                     {minutes: "0", want: `stableManifestTimeoutMinutes: "0" is invalid`},
-		"a duration":               {minutes: "5m", want: `stableManifestTimeoutMinutes: "5m" is invalid`},
+		"a Job": {
+			minutes: "2", healthyAfter: 150 * time.Second, isJob: true, want: "not healthy after 2m0s",
+		},
+		"zero":       {minutes: "0", want: `stableManifestTimeoutMinutes: "0" is invalid`},
+		"a duration": {minutes: "5m", want: `stableManifestTimeoutMinutes: "5m" is invalid`},
 	} {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
 			w.specs[0].ReadinessTimeout = 3 * time.Minute
@@ -128,6 +132,9 @@ func TestHealth_UsesTimeoutOfStage(t *testing.T) {
 			}
 
 			s := deployStage(applyWeb("1"))
+			if c.isJob {
+				s = deployStage(applyCommand(workload("Job", "web", "1")))
+			}
 			s.stableTimeoutMinutes = c.minutes
 			expectText(t, w.rollOut(t, s), c.want)
 		})

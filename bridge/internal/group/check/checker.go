@@ -37,6 +37,8 @@ type Checker struct {
 	IsNewRevision func(key string) bool
 	// ProgressResetsTimeout is true if the timeout counts only the time since a workload last made progress.
 	ProgressResetsTimeout bool
+	// HasStageTimeout is true if the stage has set the timeout, which then also limits Jobs.
+	HasStageTimeout bool
 	// OnEarlyFailure is called for a failure that Clouddriver would not have reported yet.
 	OnEarlyFailure, OnSoakFailure func()
 
@@ -78,7 +80,8 @@ func (c *Checker) awaitObjects(ctx context.Context, a rollout.HealthCheck,
 	}
 	c.steps = c.selectSteps(ctx, c.Plan.Steps)
 	timeout := a.Timeout
-	if slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.Ref.HasKind("job") }) {
+	hasJob := slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.Ref.HasKind("job") })
+	if hasJob && !c.HasStageTimeout {
 		timeout = max(timeout, minJobTimeout)
 	}
 	// Keep the reads out of the history, which already has the dry run and the change of each object.

@@ -221,6 +221,7 @@ func (d *actionDriver) newChecker(account string) *check.Checker {
 	return &check.Checker{Client: d.client, MemberName: account, Policy: d.HealthPolicy, Plan: d.Plans[account],
 		Detail: d.tracker.memberDetail(account), IsNewRevision: d.tracker.isNewRevision,
 		OnEarlyFailure: d.Checker.CountRolloutFailure, OnSoakFailure: d.soakFailures.Inc,
+		HasStageTimeout:       d.hasStageTimeout,
 		ProgressResetsTimeout: d.Spec.LastWaveReadinessTimeout > 0} // A user's timeout limits the total time.
 }
 

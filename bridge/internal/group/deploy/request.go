@@ -39,6 +39,8 @@ type rolloutRequest struct {
 	resumable bool
 	// skipLastWaveHealthCheck is true if the caller checks the health of the last wave itself.
 	skipLastWaveHealthCheck bool
+	// hasStageTimeout is true if the stage has replaced the group's readiness timeout.
+	hasStageTimeout bool
 	// isSync is true if the plans come from the desired state. A sync stops if it conflicts with another rollout.
 	isSync bool
 	// interruptedSyncs is SyncRequest.Interrupted.

@@ -42,8 +42,9 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		id: m.GetId(), verb: history.VerbOf(m.GetOperation()), taskID: m.GetTask(), commandID: []byte(m.GetId()),
 		requestedAt: time.Now().Add(-time.Duration(m.GetAgeMs()) * time.Millisecond),
 		plannedWave: int(m.GetPlannedWave()), resumable: true,
-		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
-		onProgress: func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
+		hasStageTimeout: m.GetStableManifestTimeoutMinutes() != "",
+		onRecorded:      func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
+		onProgress:      func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
 	}
 	if query := supervise.NewStageQuery(req.id, m.GetExecution(), m.GetUser()); query != nil {
 		req.onStageQuery = func() { send(&clouddriverv1.RolloutResponse{StageQuery: query}) }
@@ -100,6 +101,11 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	}
 	if err := req.Substitute(ctx, d.Directory, existing); err != nil {
 		return fail("%s; nothing was changed", err)
+	}
+	if existing == nil {
+		if err := d.checkDefaultNamespaces(ctx, &req, m); err != nil {
+			return fail("%s; nothing was changed", err)
+		}
 	}
 	unplanned := slices.DeleteFunc(slices.Clone(req.Members), func(name string) bool {
 		_, planned := req.Plans[name]

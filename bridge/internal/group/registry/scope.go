@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,4 +178,15 @@ func (d *Directory) ValidateScope(ctx context.Context, member string, p *plan.Pl
 		}
 	}
 	return nil
+}
+
+// ResolveNamespace returns the namespace that an object has in a member, and whether the member allows it. The
+// namespace is empty if the object is cluster-scoped, or if that or the member's default namespace is unknown.
+func (d *Directory) ResolveNamespace(ctx context.Context, member string, ref kube.Ref) (string, bool) {
+	account, found := d.Accounts.Find(ctx, member)
+	if !found || !namespaces.IsNamespacedKind(account, kube.ParseKindName(ref.Kind)) {
+		return "", true
+	}
+	namespace := cmp.Or(ref.Namespace, account.Declaration.GetDefaultNamespace())
+	return namespace, namespace == "" || accountScope(account.Declaration).allowsNamespace(namespace)
 }

@@ -65,12 +65,17 @@ func describeDenial(account call.Account, cause error) error {
 		account.Declaration.GetName(), cause)
 }
 
+// IsNamespacedKind reports whether a kind is known to be namespaced in the account's cluster.
+func IsNamespacedKind(account call.Account, kind kube.KindName) bool {
+	return kind.IsNamespacedBuiltin() || isNamespacedCustomKind(account, kind)
+}
+
 func checkObject(account call.Account, ref kube.Ref) error {
 	namespace := ref.Namespace
 	switch kind := kube.ParseKindName(ref.Kind); {
 	case kind.IsNamespaceKind() && ref.Name != "":
 		namespace = ref.Name
-	case kind.IsNamespacedBuiltin(), isNamespacedCustomKind(account, kind):
+	case IsNamespacedKind(account, kind):
 	case kind.IsBuiltin():
 		return fmt.Errorf("kind %.253q is cluster-scoped", ref.Kind)
 	default:

@@ -1203,8 +1203,12 @@ type RolloutRequest struct {
 	DynamicTarget *RolloutRequest_DynamicTarget `protobuf:"bytes,14,opt,name=dynamic_target,json=dynamicTarget,proto3" json:"dynamic_target,omitempty"`
 	// The stage's field of the same name, as text. Empty if the stage does not set it.
 	StableManifestTimeoutMinutes string `protobuf:"bytes,15,opt,name=stable_manifest_timeout_minutes,json=stableManifestTimeoutMinutes,proto3" json:"stable_manifest_timeout_minutes,omitempty"`
-	unknownFields                protoimpl.UnknownFields
-	sizeCache                    protoimpl.SizeCache
+	// The stage's trafficManagement.options.strategy, such as "bluegreen". Empty unless traffic management is enabled.
+	RolloutStrategy string `protobuf:"bytes,16,opt,name=rollout_strategy,json=rolloutStrategy,proto3" json:"rollout_strategy,omitempty"`
+	// Clouddriver checks the namespace of a deploy against an account's namespaces even if the manifest has none.
+	ChecksDefaultNamespace bool `protobuf:"varint,17,opt,name=checks_default_namespace,json=checksDefaultNamespace,proto3" json:"checks_default_namespace,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *RolloutRequest) Reset() {
@@ -1340,6 +1344,20 @@ func (x *RolloutRequest) GetStableManifestTimeoutMinutes() string {
 		return x.StableManifestTimeoutMinutes
 	}
 	return ""
+}
+
+func (x *RolloutRequest) GetRolloutStrategy() string {
+	if x != nil {
+		return x.RolloutStrategy
+	}
+	return ""
+}
+
+func (x *RolloutRequest) GetChecksDefaultNamespace() bool {
+	if x != nil {
+		return x.ChecksDefaultNamespace
+	}
+	return false
 }
 
 type RolloutResponse struct {
@@ -5989,7 +6007,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06shared\x18\x03 \x01(\bR\x06shared\x12!\n" +
 	"\fneeds_member\x18\x04 \x01(\bR\vneedsMember\x127\n" +
 	"\x06health\x18\x05 \x01(\v2\x1f.fairlead.clouddriver.v1.HealthR\x06health\x12\x16\n" +
-	"\x06denied\x18\x06 \x01(\bR\x06denied\"\xd0\b\n" +
+	"\x06denied\x18\x06 \x01(\bR\x06denied\"\xb5\t\n" +
 	"\x0eRolloutRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1c\n" +
@@ -6006,7 +6024,9 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\vapplication\x18\f \x01(\tR\vapplication\x12;\n" +
 	"\x06access\x18\r \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\x12\\\n" +
 	"\x0edynamic_target\x18\x0e \x01(\v25.fairlead.clouddriver.v1.RolloutRequest.DynamicTargetR\rdynamicTarget\x12E\n" +
-	"\x1fstable_manifest_timeout_minutes\x18\x0f \x01(\tR\x1cstableManifestTimeoutMinutes\x1a\xe4\x01\n" +
+	"\x1fstable_manifest_timeout_minutes\x18\x0f \x01(\tR\x1cstableManifestTimeoutMinutes\x12)\n" +
+	"\x10rollout_strategy\x18\x10 \x01(\tR\x0frolloutStrategy\x128\n" +
+	"\x18checks_default_namespace\x18\x11 \x01(\bR\x16checksDefaultNamespace\x1a\xe4\x01\n" +
 	"\rDynamicTarget\x12\x1a\n" +
 	"\bcriteria\x18\x01 \x01(\tR\bcriteria\x12#\n" +
 	"\rmanifest_name\x18\x02 \x01(\tR\fmanifestName\x12\x1a\n" +

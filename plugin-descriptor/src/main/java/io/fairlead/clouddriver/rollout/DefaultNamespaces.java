@@ -42,6 +42,7 @@ final class DefaultNamespaces {
     if (ClouddriverOperations.hasType(description, Clouddriver.DEPLOY_DESCRIPTION)) {
       applyToManifests(input, description, name, namespace);
     } else if (hasFilledInTarget(input, description)) {
+      requireNamespace(name, account);
       applyToTarget(description, name, namespace);
     }
   }
@@ -114,10 +115,19 @@ final class DefaultNamespaces {
   }
 
   /** Clouddriver fills in the namespace whenever it reads the target, so the choice cannot be left to the agents. */
-  private static void applyToTarget(Object description, String account, String namespace) {
-    if (namespace.isEmpty()) {
-      throw rejection(account, "its members have different default namespaces, or its agent or bridge is too old");
+  private static void requireNamespace(String name, JsonNode account) {
+    if (account.has("defaultNamespace")) {
+      return;
     }
+    if (account.path("group").asBoolean()) {
+      throw new IllegalArgumentException("group " + name + ": the stage has no namespace, and the members have no "
+          + "common default namespace; set a namespace that they share, or run the stage on each member's account; "
+          + "nothing was changed");
+    }
+    throw rejection(name, "its agent or its bridge is too old to report it");
+  }
+
+  private static void applyToTarget(Object description, String account, String namespace) {
     try {
       Reflection.call(description, usesRegion(description) ? "setRegion" : "setLocation", namespace);
     } catch (ReflectiveOperationException e) {

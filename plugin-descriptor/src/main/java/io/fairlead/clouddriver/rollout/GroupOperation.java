@@ -6,7 +6,9 @@ import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
 import io.fairlead.clouddriver.core.BridgeClient;
+import io.fairlead.clouddriver.core.Clouddriver;
 import io.fairlead.clouddriver.core.DisplayText;
+import io.fairlead.clouddriver.core.Maps;
 import io.fairlead.clouddriver.core.RequestContext;
 import io.fairlead.clouddriver.core.UserAccess;
 import io.fairlead.clouddriver.execute.AgentJobExecutor;
@@ -39,8 +41,6 @@ final class GroupOperation implements AtomicOperation<Object> {
   static final String START_PHASE = "FAIRLEAD_START";
   /** How long the bridge or its database may be unavailable before and after the rollout has started. */
   static final Duration START_TIMEOUT = Duration.ofMinutes(2), RESUME_TIMEOUT = Duration.ofMinutes(5);
-  /** The name of a field both in the stage and in the protocol's {@code RolloutRequest}. */
-  private static final String STABLE_TIMEOUT = "stableManifestTimeoutMinutes";
   private static final Logger log = LoggerFactory.getLogger(GroupOperation.class);
 
   /** Released when the task has been marked as a rollout. */
@@ -173,8 +173,9 @@ final class GroupOperation implements AtomicOperation<Object> {
     request.putAll(Map.of("id", id, "account", group, "operation", name(), "task", task.getId()));
     RequestContext.addCaller(request);
     if (checkpoint != null && checkpoint.input != null) {
-      request.put(STABLE_TIMEOUT, Objects.toString(checkpoint.input.get(STABLE_TIMEOUT), ""));
+      addStageSettings(checkpoint.input);
     }
+    request.put("checksDefaultNamespace", Clouddriver.findDefaultNamespace().isPresent());
     while (true) {
       plans.addTo(request);
       if (checkpoint != null) {
@@ -195,6 +196,15 @@ final class GroupOperation implements AtomicOperation<Object> {
       plans.plan(members);
       requireReadResponses();
       request.put("plannedWave", lastFrame.path("plan").path("wave").asInt());
+    }
+  }
+
+  /** Passes on the settings that Orca applies after the task. */
+  private void addStageSettings(Map<String, Object> stage) {
+    request.put("stableManifestTimeoutMinutes", Objects.toString(stage.get("stableManifestTimeoutMinutes"), ""));
+    Map<?, ?> traffic = Maps.asMap(stage.get("trafficManagement"));
+    if (Boolean.parseBoolean(String.valueOf(traffic.get("enabled")))) {
+      request.put("rolloutStrategy", Objects.toString(Maps.asMap(traffic.get("options")).get("strategy"), ""));
     }
   }
 

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 class DefaultNamespacesTest {
   private final Map<String, JsonNode> accounts = Map.of(
       "agent", BridgeClient.JSON.createObjectNode().put("defaultNamespace", "shop"),
-      "mixed", BridgeClient.JSON.createObjectNode());
+      "mixed", BridgeClient.JSON.createObjectNode().put("group", true));
   private final DefaultNamespaces namespaces = new DefaultNamespaces(accounts::get);
 
   /** A fake of the description of a scale, which falls back to a namespace whenever its target is read. */
@@ -111,6 +111,6 @@ class DefaultNamespacesTest {
   void rejectsTargetWithoutKnownNamespace() {
     Scale scale = new Scale("mixed", "default");
     String message = assertThrows(IllegalArgumentException.class, () -> namespaces.apply(Map.of(), scale)).getMessage();
-    assertTrue(message.contains("\"mixed\"") && message.contains("set the namespace in the stage"), message);
+    assertTrue(message.contains("group mixed") && message.contains("run the stage on each member"), message);
   }
 }
