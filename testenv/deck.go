@@ -34,7 +34,7 @@ func (u *launcher) addDeck(ctx context.Context) (err error) {
 	if d.htmlDir, err = u.cache.Deck(ctx); err != nil {
 		return err
 	}
-	if d.jqueryDir, err = u.cache.JQuery(ctx); err != nil {
+	if d.jqueryDir, err = u.cache.JQuery(ctx, d.htmlDir); err != nil {
 		return err
 	}
 	d.port, err = freePort()
