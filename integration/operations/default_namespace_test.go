@@ -69,9 +69,9 @@ func newNamespaceFixture(t *testing.T, version string) *namespaceFixture {
 	admin, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
 	groups := []string{ // Without health checks, no wave soaks.
-		`{"name": "uniform", "accounts": ["shop"], "readinessTimeout": "0s"}`,
-		`{"name": "mixed", "accounts": ["shop", "limited"], "readinessTimeout": "0s"}`,
-		`{"name": "partial", "accounts": ["limited", "excluded"], "readinessTimeout": "0s"}`,
+		`{"name": "uniform", "accounts": ["shop"], "settle": "0s"}`,
+		`{"name": "mixed", "accounts": ["shop", "limited"], "settle": "0s"}`,
+		`{"name": "partial", "accounts": ["limited", "excluded"], "settle": "0s"}`,
 	}
 	for _, definition := range groups {
 		_, err := admin.SetGroup(ctx, connect.NewRequest(&adminv1.SetGroupRequest{Definition: definition}))
