@@ -112,7 +112,7 @@ func TestHealth_UsesTimeoutOfStage(t *testing.T) {
 		"longer than the group's":  {minutes: "45", healthyAfter: 40 * time.Minute},
 		"shorter than the group's": {minutes: "2", healthyAfter: 150 * time.Second, want: "not healthy after 2m0s"},
 		"a Job": {
-			minutes: "2", healthyAfter: 150 * time.Second, isJob: true, want: "not healthy after 2m0s",
+			minutes: "2", healthyAfter: 150 * time.Second, isJob: true, want: "2m0s (stableManifestTimeoutMinutes)",
 		},
 		"zero":       {minutes: "0", want: `stableManifestTimeoutMinutes: "0" is invalid`},
 		"a duration": {minutes: "5m", want: `stableManifestTimeoutMinutes: "5m" is invalid`},

@@ -111,7 +111,11 @@ func (c *Checker) awaitObjects(ctx context.Context, a rollout.HealthCheck,
 	if c.ProgressResetsTimeout {
 		prefix += " without progress"
 	}
-	return rollout.Result{Problem: problem.WithPrefix(prefix + " (readinessTimeout): ")}
+	setting := "readinessTimeout"
+	if c.HasStageTimeout {
+		setting = "stableManifestTimeoutMinutes"
+	}
+	return rollout.Result{Problem: problem.WithPrefix(prefix + " (" + setting + "): ")}
 }
 
 // checkObjects reads the objects, and watches the progressing ones in turn for up to WatchTimeout. It returns nil if
