@@ -2,6 +2,7 @@ package deck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -20,6 +21,7 @@ import (
 const (
 	guidePath     = "../../docs/deploy/pipeline.md"
 	openStatus    = ".execution.show-details " + executionStatus
+	stageHeading  = ".pipeline-stage-config-heading"
 	pipelinesLink = `a[href*="/` + application + `/executions"]`
 )
 
@@ -44,11 +46,12 @@ func TestGuide_ReleasesWithPipeline(t *testing.T) {
 	b.click("a", "Configure a new pipeline")
 	b.do(chromedp.SendKeys(chromedp.CSS(".modal input.form-control"), pipelineName))
 	b.click(".modal button", "Create")
+	b.openEditor()
 	b.click("button", "Add stage")
-	b.click(".pipeline-stage-config-heading .select2-choice", "")
+	b.click(stageHeading+" :is(.select2-choice, .Select-arrow-zone)", "")
 	b.click(".stage-choice", "Deploy (Manifest)")
 	b.expect(".Select-control", "Select...")
-	b.click(".Select-arrow-zone", "")
+	b.click(".Select-arrow-zone:not("+stageHeading+" *)", "")
 	b.click(".Select-option, .VirtualizedSelectOption", group)
 	b.expect(groupPreview, group+" is a group of 4 clusters in 3 waves")
 	b.saveManifest(manifest)
@@ -99,6 +102,18 @@ func (f *fixture) deleteOldRelease() {
 		must.NoError(f.t, client.AppsV1().Deployments(namespace).Delete(f.t.Context(), "web", metav1.DeleteOptions{}))
 		must.NoError(f.t, client.CoreV1().Services(namespace).Delete(f.t.Context(), "web", metav1.DeleteOptions{}))
 	}
+}
+
+// openEditor waits for the editor of a new pipeline. Deck 2026.3 stays in the list after the first pipeline is created.
+func (b *browser) openEditor() {
+	b.t.Helper()
+	b.wait(func(context.Context) error {
+		if text, err := b.text("button"); err != nil || strings.Contains(text, "Add stage") {
+			return err
+		}
+		_, err := run(b, chromedp.Evaluate[chromedp.Void](`clickFirst(".execution-group a", "Configure")`))
+		return errors.Join(errors.New("the editor is not open"), err)
+	})
 }
 
 // saveManifest pastes a manifest into the open stage, and saves the pipeline.
