@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -30,10 +29,12 @@ func TestAccountDefinition_KeepsInheritedProperties(t *testing.T) {
 		must.NoError(t, err)
 		declaration := &linkv1.Account{}
 		must.NoError(t, protojson.Unmarshal(settings, declaration))
-		definition, err := structpb.NewStruct(accountDefinition(call.Account{Declaration: declaration}, true))
+		message, err := accountToProto(call.Account{Declaration: declaration}, false, true)
 		must.NoError(t, err)
+		received := message.GetDefinition().AsMap()
+		received["defaultNamespace"] = message.GetDefaultNamespace() // The plugin applies it, not Clouddriver.
 		for name, want := range account {
-			if got := definition.AsMap()[name]; !reflect.DeepEqual(got, want) {
+			if got := received[name]; !reflect.DeepEqual(got, want) {
 				t.Errorf("%s: got %v, want %v", name, got, want)
 			}
 		}
