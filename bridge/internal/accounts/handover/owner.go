@@ -48,8 +48,8 @@ func (b BuiltIn) Describe(ctx context.Context, name string) (*linkv1.Account, []
 		return account, nil, err
 	}
 
-	warning := fmt.Sprintf("%s runs Jobs without a namespace in %q, and all other stages in %q; the agent uses "+
-		"the latter for both, so set the namespace in the manifests of Run Job stages",
+	warning := fmt.Sprintf("%s runs Jobs without a namespace in %q, and all other stages in %[3]q; the agent uses "+
+		"%[3]q for both, so set the namespace in the manifests of Run Job stages",
 		b, cluster.DefaultNamespace, account.GetDefaultNamespace())
 	return account, []string{warning}, nil
 }

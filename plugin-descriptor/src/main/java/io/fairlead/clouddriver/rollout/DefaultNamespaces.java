@@ -15,7 +15,7 @@ import java.util.Objects;
 import java.util.function.Function;
 
 /**
- * Replaces the namespace that Clouddriver fills in by itself, from 2026.4 on, with the default namespace of the agent
+ * Replaces the namespace that Clouddriver fills in, from 2026.4 on, with the default namespace of the agent
  * account or group. It compares a description with its input, so it changes nothing in other releases. Clouddriver then
  * validates that namespace, as it does for a built-in account.
  */
