@@ -152,8 +152,16 @@ func TestAuthCheck_ReportsAllKindsForbidden(t *testing.T) {
 	// One missing permission is not an account problem.
 	clearFault := fake.Fault(fakekube.Fault{Resource: "configmaps", Status: http.StatusForbidden})
 	f.sendRequest()
-	if _, err := f.cluster.checkCredentials(t.Context()); err != nil || f.reportedProblem() != "" {
-		t.Errorf("%v %s", err, f.reportedProblem())
+	// Other kinds may still be starting, which makes a check inconclusive.
+	f.eventually("a check finds no problem", func() bool {
+		problem, err := f.cluster.checkCredentials(t.Context())
+		if problem.code != "" {
+			t.Fatalf("the check found %q, want no problem", problem.message)
+		}
+		return err == nil
+	})
+	if problem := f.reportedProblem(); problem != "" {
+		t.Errorf("the account reports %q, want no problem", problem)
 	}
 	clearFault()
 	clearFault = fake.Fault(fakekube.Fault{Status: http.StatusForbidden})
