@@ -91,8 +91,8 @@ test-mysql: bin/prepare bin/testrun ## Run the SQL and end-to-end tests on MySQL
 	@exec bin/testrun test-all mysql mysql-journal
 
 .PHONY: test-postgres
-test-postgres: bin/prepare bin/testrun ## Run the SQL, parity, restart and failover tests on PostgreSQL
-	@exec bin/testrun test-all postgres postgres-journal postgres-cli postgres-parity postgres-failover postgres-16 postgres-17 postgres-18
+test-postgres: bin/prepare bin/testrun ## Run the SQL, parity, restart and robustness tests on PostgreSQL
+	@exec bin/testrun test-all postgres postgres-journal postgres-cli postgres-parity postgres-robustness postgres-16 postgres-17 postgres-18
 
 .PHONY: lint-java test-plugin fuzz-plugin
 lint-java: bin/prepare

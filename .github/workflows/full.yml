@@ -23,6 +23,24 @@ jobs:
       - run: make test-all
         env:
           FAIRLEAD_TEST_REQUIRE: node
+  # Each run has new seeds. A failure prints its history and the command that repeats it.
+  robustness:
+    runs-on: ubuntu-latest
+    container: {image: "golang:1.26-bookworm", options: --init}
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [robustness, postgres-robustness]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0 # Some histories run the previous release.
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: make soak ONLY="$STEP"
+        env:
+          STEP: ${{ matrix.step }}
   # This job runs Spinnaker's official images. For more memory or disk, name a larger runner in the variable.
   quickstart:
     runs-on: ${{ vars.QUICKSTART_RUNNER || 'ubuntu-latest' }}

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -51,7 +50,6 @@ func TestEndToEnd_ThroughClouddriver(t *testing.T) {
 				t.Run("second deploy makes a new version of the ConfigMap",
 					func(t *testing.T) { testSecondDeploy(t, env, s) })
 				t.Run("delete", func(t *testing.T) { testDelete(t, env, newApplication(t, env, "shortlived")) })
-				t.Run("restarts", func(t *testing.T) { testRestarts(t, env, clouddriverClient{}, s) })
 				t.Run("faults", func(t *testing.T) { testFaults(t, env, clouddriverClient{}, s) })
 				t.Run("secrets", func(t *testing.T) { testNoSecretLeaks(t, env) })
 			}
@@ -167,18 +165,4 @@ func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *sc
 		}
 		return nil
 	}))
-}
-
-// rowsWrittenSince returns the number of rows written to each cats table since the counts in before were taken.
-func rowsWrittenSince(ctx context.Context, t *testing.T, env *testenv.Env, before map[string]int64) map[string]int64 {
-	t.Helper()
-	after, err := env.CacheRowsChanged(ctx)
-	must.NoError(t, err)
-	changed := map[string]int64{}
-	for table, n := range after {
-		if strings.HasPrefix(table, "cats_v1_") && n > before[table] {
-			changed[table] = n - before[table]
-		}
-	}
-	return changed
 }

@@ -48,20 +48,12 @@ func testFaults(t *testing.T, env *testenv.Env, c client, s *scenario.Applicatio
 		wantTaskError(t, err, `agent for account "`+s.Account+`" is not connected`, "nothing was changed")
 		must.NoError(t, c.readCache(ctx, s)) // the cache stays readable while the agent is disconnected
 		must.NoError(t, env.Start(ctx, "agent", 0))
-		awaitAttached(ctx, t, env, 0, allKinds)
+		awaitAttached(ctx, t, env, allKinds)
 		_, err = s.Kube.CoreV1().ServiceAccounts(s.Namespace).Get(ctx, "made-while-away", metav1.GetOptions{})
 		if !apierrors.IsNotFound(err) {
 			t.Errorf("the object of the failed deploy is there or cannot be read: %v", err)
 		}
 		expectWorking(ctx, t, c, s)
-	})
-	t.Run("the cache catches up after a database outage", func(t *testing.T) {
-		ctx := must.Context(t, 3*time.Minute)
-		must.NoError(t, env.Stop(ctx, "mysql", 0, true))
-		must.NoError(t, s.SetLabel(ctx, "while-the-database-was-away"))
-		must.NoError(t, env.Start(ctx, "mysql", 0))
-		must.NoError(t, c.awaitLabel(ctx, s, "while-the-database-was-away"))
-		awaitAttached(ctx, t, env, 0, 0)
 	})
 	t.Run("Clouddriver that starts without its bridge keeps its accounts and recovers", func(t *testing.T) {
 		ctx := must.Context(t, 4*time.Minute)
@@ -73,7 +65,7 @@ func testFaults(t *testing.T, env *testenv.Env, c client, s *scenario.Applicatio
 			t.Errorf("accounts are %v, want the last known one %q among them", names, s.Account)
 		}
 		must.NoError(t, env.Start(ctx, "bridge", 0))
-		awaitAttached(ctx, t, env, 0, 0)
+		awaitAttached(ctx, t, env, 0)
 		expectWorking(ctx, t, c, s)
 	})
 }

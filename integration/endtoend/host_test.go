@@ -32,7 +32,7 @@ func TestEndToEnd_ThroughPluginHost(t *testing.T) {
 	c := hostClient{db: openDB(t, env)}
 	s := newApplication(t, env, "storefront")
 	testHostDeploys(t, env, c, s)
-	t.Run("restarts", func(t *testing.T) { testRestarts(t, env, c, s) })
+	t.Run("one connection for each agent", func(t *testing.T) { testSingleConnection(t, env) })
 	t.Run("faults", func(t *testing.T) { testFaults(t, env, c, s) })
 	t.Run("secrets", func(t *testing.T) { testNoSecretLeaks(t, env) })
 }
@@ -54,7 +54,7 @@ func cacheFullManifests(config map[string]any) {
 // testHostDeploys deploys, changes and deletes applications, and checks the cluster and the cache after each step.
 func testHostDeploys(t *testing.T, env *testenv.Env, c hostClient, s *scenario.Application) {
 	ctx := must.Context(t, 5*time.Minute)
-	awaitAttached(ctx, t, env, 0, allKinds)
+	awaitAttached(ctx, t, env, allKinds)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := s.REST.Accounts(ctx)
 		if err == nil && !slices.Contains(names, s.Account) {

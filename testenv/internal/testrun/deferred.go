@@ -90,7 +90,7 @@ func saveDeferred(root, sources string, reports []*stepReport) error {
 	return os.WriteFile(file, content, 0o644)
 }
 
-// sourceDigest returns a digest of the Go files below root, including tests.
+// sourceDigest returns a digest of the Go, Java and SQL files below root, including tests.
 func sourceDigest(root string) (string, error) {
 	sum := sha256.New()
 	files := os.DirFS(root)
@@ -101,7 +101,7 @@ func sourceDigest(root string) (string, error) {
 		if isIgnoredDir(name, entry) {
 			return fs.SkipDir
 		}
-		if !entry.Type().IsRegular() || !strings.HasSuffix(name, ".go") {
+		if !entry.Type().IsRegular() || !slices.Contains([]string{".go", ".java", ".sql"}, filepath.Ext(name)) {
 			return nil
 		}
 		content, err := fs.ReadFile(files, name)

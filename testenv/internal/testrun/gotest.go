@@ -12,6 +12,9 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
+// incompleteOutput is why the tests of an interrupted package fail.
+const incompleteOutput = "incomplete output"
+
 // event is a line of `go test -json`.
 type event struct {
 	Action, Package, Test, Output string
@@ -138,10 +141,11 @@ func (p *eventParser) finishPackage(pkg string, o outcome) {
 			continue
 		}
 		failures++
+		r.checksSafety = state.invariantTests[r.topLevel()] && state.fatal != incompleteOutput
 		switch {
 		case state.fatal != "":
 			r.final, r.reason = true, state.fatal+" in this package"
-		case state.invariantTests[r.topLevel()]:
+		case r.checksSafety:
 			r.final, r.reason = true, "safety invariant"
 		}
 	}
@@ -163,7 +167,7 @@ func (p *eventParser) finishPackage(pkg string, o outcome) {
 // finish returns all results. A package that has not finished has failed.
 func (p *eventParser) finish() []result {
 	for _, pkg := range slices.Sorted(maps.Keys(p.packages)) {
-		p.packages[pkg].fatal = "incomplete output"
+		p.packages[pkg].fatal = incompleteOutput
 		p.finishPackage(pkg, failed)
 	}
 	return p.results

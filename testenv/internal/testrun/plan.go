@@ -191,20 +191,24 @@ func (p Plan) Only(names []string) (Plan, error) {
 // withCurrentNames replaces the names that steps had in earlier releases.
 func withCurrentNames(names []string) (current []string) {
 	renamed := map[string]string{
-		"atmostonce-full": "atmostonce",
-		"bridges":         "multibridge",
-		"dynamic":         "dynamicaccounts",
-		"field":           "regressions",
-		"groups-full":     "groups",
-		"journal":         "mariadb-journal",
-		"mainjob":         "endtoend",
-		"operate":         "monitoring",
-		"pipelines-full":  "pipelines",
-		"poison":          "cacheisolation",
-		"reads":           "fastreads",
-		"replay-full":     "replay",
-		"restart":         "agentrestart",
-		"tenfold":         "overload",
+		"atmostonce":        "robustness",
+		"atmostonce-full":   "robustness",
+		"bridges":           "robustness",
+		"dynamic":           "dynamicaccounts",
+		"failover":          "robustness",
+		"field":             "regressions",
+		"groups-full":       "groups",
+		"journal":           "mariadb-journal",
+		"mainjob":           "endtoend",
+		"multibridge":       "robustness",
+		"operate":           "monitoring",
+		"pipelines-full":    "pipelines",
+		"poison":            "cacheisolation",
+		"postgres-failover": "postgres-robustness",
+		"reads":             "fastreads",
+		"replay-full":       "replay",
+		"restart":           "agentrestart",
+		"tenfold":           "overload",
 	}
 	for _, name := range names {
 		current = append(current, cmp.Or(renamed[name], name))

@@ -28,8 +28,10 @@ type result struct {
 	// reason explains a skip, or a failure that the output of a test does not explain.
 	reason string
 	// final reports whether the failure must not be rerun.
-	final   bool
-	elapsed time.Duration
+	final bool
+	// checksSafety is true for a failed test of a safety invariant.
+	checksSafety bool
+	elapsed      time.Duration
 }
 
 // topLevel returns the name of the test function that the result belongs to.

@@ -23,6 +23,8 @@ type Runner struct {
 
 	out        io.Writer
 	checkpoint Checkpoint
+	// sources is the sourceDigest at the start of the run.
+	sources string
 }
 
 // Run runs the plan and prints its progress and summary to out. It returns an error unless the run passed.
@@ -33,8 +35,8 @@ func (r *Runner) Run(ctx context.Context, out io.Writer) error {
 			r.println("This run cannot resume after an interruption, because the code has uncommitted changes.")
 		}
 	}
-	sources, err := sourceDigest(r.Root)
-	if err != nil {
+	var err error
+	if r.sources, err = sourceDigest(r.Root); err != nil {
 		return err
 	}
 	started := time.Now()
@@ -57,7 +59,7 @@ func (r *Runner) Run(ctx context.Context, out io.Writer) error {
 		return context.Cause(ctx)
 	}
 	if err == nil && r.Plan.RecordsDeferred {
-		err = saveDeferred(r.Root, sources, reports)
+		err = saveDeferred(r.Root, r.sources, reports)
 	}
 	if len(notRun) == 0 && !r.Plan.isPartial {
 		return errors.Join(err, r.checkpoint.finish(reports, func(got result) bool {
@@ -98,6 +100,9 @@ func (r *Runner) resumeOrRunStep(ctx context.Context, stage Stage, step Step) *s
 		return report
 	}
 	report := r.runStep(ctx, step)
+	if err := keepSafetyFailures(r.Root, r.sources, report); err != nil {
+		report.fail(err.Error())
+	}
 	if ctx.Err() == nil && !stage.Setup && (!stage.Required || report.count(failed) == 0) &&
 		r.checkpoint.dir != "" && r.FindCheckpoint() == r.checkpoint { // The code may have been edited meanwhile.
 		if err := r.checkpoint.save(report); err != nil {

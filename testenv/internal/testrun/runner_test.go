@@ -135,6 +135,19 @@ func TestRunner_ClassifiesGoTestFailures(t *testing.T) {
 	}
 }
 
+func TestRunner_KeepsSafetyFailureUntilTheCodeChanges(t *testing.T) {
+	runner := fixtureRunner(t, "invariant")
+	expectRun(t, runner, false, "TestSubject/part: safety invariant")
+	for range 2 {
+		expectRun(t, runner, false, "TestSubject/part: safety invariant failed in an earlier run")
+	}
+	must.NoError(t, os.WriteFile(filepath.Join(runner.Root, "README.md"), nil, 0o600))
+	expectRun(t, runner, false, "failed in an earlier run")
+
+	must.NoError(t, os.WriteFile(filepath.Join(runner.Root, "Fix.java"), nil, 0o600))
+	expectRun(t, runner, true, "3 passed, 0 failed")
+}
+
 func TestRunner_FailsUnexpectedSkip(t *testing.T) {
 	runner := fixtureRunner(t, "skip")
 	runner.AllowedSkips = []string{"needs browser"}

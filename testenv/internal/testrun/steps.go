@@ -26,14 +26,16 @@ func needsRace(pkg string) bool {
 	return !slices.Contains([]string{"./internal/repocheck", "./proto/cats", "./proto/link"}, pkg)
 }
 
-// racesInGate reports whether the gate runs pkg with the race detector. It selects concurrent packages whose tests are
-// short and do not import client-go. Each of the others would add minutes to a run.
+// racesInGate reports whether the gate runs pkg with the race detector. It selects the packages of the main job, and
+// other concurrent packages whose tests are short.
 func racesInGate(pkg string) bool {
-	return slices.Contains([]string{
-		"./bridge/internal/api/admin", "./bridge/internal/session/agentmetrics", "./bridge/internal/group/journal",
-		"./bridge/internal/group/registry", "./bridge/internal/plugin", "./internal/backoff", "./internal/httplimits",
-		"./internal/wake", "./proto/busy", "./proto/certfile", "./proto/compress", "./proto/logs",
-	}, pkg)
+	return slices.ContainsFunc([]string{
+		"./agent", "./bridge/internal/cache", "./bridge/internal/operations", "./bridge/internal/plugin",
+		"./bridge/internal/session",
+		"./bridge/internal/api/admin", "./bridge/internal/group/journal", "./bridge/internal/group/registry",
+		"./internal/backoff", "./internal/httplimits", "./internal/wake", "./proto/busy", "./proto/certfile",
+		"./proto/compress", "./proto/logs",
+	}, func(tree string) bool { return pkg == tree || strings.HasPrefix(pkg, tree+"/") })
 }
 
 // slowPackages are started first, so that the other packages run alongside them.
@@ -65,12 +67,12 @@ func testPackages(root string) ([]string, error) {
 	return slices.Compact(dirs), err
 }
 
-// isIgnoredDir reports whether entry is a directory in which the go command finds no packages.
+// isIgnoredDir reports whether entry is a directory without sources.
 func isIgnoredDir(name string, entry fs.DirEntry) bool {
 	if !entry.IsDir() || name == "." {
 		return false
 	}
-	return entry.Name() == "testdata" || strings.HasPrefix(entry.Name(), ".")
+	return entry.Name() == "testdata" || entry.Name() == "target" || strings.HasPrefix(entry.Name(), ".")
 }
 
 // isSuite reports whether pkg is an integration suite or in another module, so that a tier has to list it by name.
@@ -313,10 +315,18 @@ func postgresSteps() []Step {
 	}
 }
 
-// postgresFailoverStep omits graceful restarts, and the faults of the connection between an agent and a bridge.
-func postgresFailoverStep() Step {
-	step := withRunPattern(suiteStep("failover"), "^TestFailover_/(database|killed|paused|moves_no_accounts)")
-	step.Name, step.Env = "postgres-failover", []string{"FAIRLEAD_TEST_DATABASE=postgres"}
+// onPostgres returns a step that uses PostgreSQL.
+func onPostgres(step Step) Step {
+	step.Name = "postgres-" + step.Name
+	step.Env = append(step.Env, "FAIRLEAD_TEST_DATABASE=postgres")
+	return step
+}
+
+// robustnessSoakStep runs about an hour of histories.
+func robustnessSoakStep() Step {
+	step := withRunPattern(suiteStep("robustness"), "^TestHistories_")
+	step.Env = []string{"FAIRLEAD_TEST_SEQUENCES=90"}
+	step.NoTimeout, step.Test.Timeout = true, 4*time.Hour
 	return step
 }
 

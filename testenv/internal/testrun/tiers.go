@@ -23,7 +23,7 @@ func Tier(root, name string) (Plan, error) {
 	case "test":
 		return testTier(unit), nil
 	case "ci":
-		return ciTier(unit, deferredStep(root, unit)), nil
+		return ciTier(root, unit), nil
 	case "test-all":
 		return fullTier(unit).withPackageTimeout(fullPackageTimeout), nil
 	case "test-upstream":
@@ -67,16 +67,18 @@ func testTier(unit []string) Plan {
 const longCompatTestsPattern = "WithClouddriver|OnPostgres|KeepsGroupsOf030|RequiredSteps_|MixedBridges_"
 
 // ciTier is the part of the gate that follows testTier.
-func ciTier(unit []string, deferred Step) Plan {
-	_, raced := unitSteps(unit, racesInGate)
+func ciTier(root string, unit []string) Plan {
+	plain, raced := unitSteps(unit, racesInGate)
+	deferred := deferredStep(root, plain.Test.Packages) // The race step defers nothing.
+	robustness := withRunPattern(suiteStep("robustness"), "^Test(Histories|Plans|Writes)_")
 	return Plan{Env: gateEnv(), Stages: []Stage{
 		{Required: true, Steps: []Step{formatStep(), modulesStep()}},
 		prepareStage("gate"),
 		{Required: true, Jobs: jobs(), Steps: quickChecks()},
 		// Long suites come first, so that none of them runs alone at the end.
 		{Jobs: jobs(), Steps: []Step{
-			inBackground(lintStep()), deferred, suiteStep("convergence"),
-			withSkipPattern(suiteStep("compat"), longCompatTestsPattern), raced, postgresGateStep(),
+			inBackground(lintStep()), raced, robustness, suiteStep("convergence"), deferred,
+			withSkipPattern(suiteStep("compat"), longCompatTestsPattern), postgresGateStep(),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("cachefields"), suiteStep("replay"),
 			packagerStep(), suiteStep("badinput"),
 		}},
@@ -99,8 +101,8 @@ func fullTier(unit []string) Plan {
 				moduleSuiteStep("monitoring"), suiteStep("migrate"), imageKubectlStep(), mysqlStep(), containerStep(),
 			}, postgresSteps(), postgresReleaseSteps(), []Step{
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
-				suiteStep("endtoend"), suiteStep("multibridge"), suiteStep("identity"), suiteStep("sso"),
-				fullClusterStep("atmostonce"), fullClusterStep("replay"), suiteStep("cacheisolation"),
+				suiteStep("endtoend"), suiteStep("identity"), suiteStep("sso"),
+				fullClusterStep("replay"), suiteStep("cacheisolation"),
 				suiteStep("agentrestart"), suiteStep("pluginhost"), suiteStep("badinput"), suiteStep("cachefields"),
 				journalStep("mariadb"), journalStep("mysql"), journalStep("postgres"), pluginStep(), packagerStep(),
 				suiteStep("hooks"),
@@ -109,7 +111,9 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: []Step{distStep()}},
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
 			Stage{Steps: []Step{
-				suiteStep("failover"), postgresFailoverStep(), suiteStep("overload"), suiteStep("deck"),
+				fullClusterStep("robustness"),
+				onPostgres(withRunPattern(suiteStep("robustness"), "^Test(Histories|Replicas|Restore)_")),
+				suiteStep("overload"), suiteStep("deck"),
 				fullClusterStep("pipelines"), withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
 				installStep("quickstart", quickstartTestPattern), installStep("halyard", halyardTestPattern),
 				installStep("operator", operatorTestPattern), installStep("install-guide", guideTestPattern),
@@ -142,8 +146,8 @@ func soakTier(unit []string) Plan {
 	return Plan{
 		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full", seed.EnvVar + "=" + fresh},
 		Stages: []Stage{prepareStage(""), {Steps: []Step{plain, raced}}, {Steps: []Step{
-			pluginStep(), suiteStep("parity"), suiteStep("failover"), suiteStep("atmostonce"), convergenceSoakStep(),
-			stageSoakStep(),
+			pluginStep(), suiteStep("parity"), robustnessSoakStep(), onPostgres(robustnessSoakStep()),
+			convergenceSoakStep(), stageSoakStep(),
 			{Name: "fuzz", Script: "make -s fuzz", NoTimeout: true},
 			{Name: "fuzz-plugin", Script: "make -s fuzz-plugin"},
 			{Name: "simulation", Script: "make -s simulate", NoTimeout: true},

@@ -83,7 +83,7 @@ func TestTier_GateHasRequiredStepsAndTestAllIncludesThem(t *testing.T) {
 	for _, name := range []string{
 		"format", "modules", "generated", "lint", "lint-java", "lint-deck", "lint-workflows", "unit", "deferred",
 		"convergence", "compat", "postgres", "unit-race", "cachefields", "endtoend", "plugin", "node", "pluginhost",
-		"replay", "packager", "badinput",
+		"replay", "packager", "badinput", "robustness",
 	} {
 		if !slices.Contains(gate, name) {
 			t.Errorf("the gate lacks step %s", name)
@@ -153,9 +153,10 @@ func TestOnly_AcceptsFormerNames(t *testing.T) {
 	whole := tier(t, "test-all")
 	for former, current := range map[string]string{
 		"mainjob": "endtoend", "dynamic": "dynamicaccounts", "poison": "cacheisolation", "restart": "agentrestart",
-		"bridges": "multibridge", "tenfold": "overload", "field": "regressions", "operate": "monitoring",
+		"bridges": "robustness", "tenfold": "overload", "field": "regressions", "operate": "monitoring",
 		"reads": "fastreads", "journal": "mariadb-journal", "pipelines-full": "pipelines", "groups-full": "groups",
-		"replay-full": "replay", "atmostonce-full": "atmostonce",
+		"replay-full": "replay", "atmostonce-full": "robustness", "atmostonce": "robustness", "failover": "robustness",
+		"multibridge": "robustness", "postgres-failover": "postgres-robustness",
 	} {
 		plan, err := whole.Only([]string{former})
 		if err != nil || !slices.Contains(stepNames(plan), current) {

@@ -16,36 +16,12 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func testRestarts(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
-	for _, part := range []string{"agent", "bridge"} {
-		for _, kill := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, kill=%v, writes no row", part, kill), func(t *testing.T) {
-				ctx := must.Context(t, 2*time.Minute)
-				// A new agent process resyncs every kind, while an agent that reconnects to its bridge resumes.
-				kinds := map[string]int{"agent": allKinds, "bridge": 0}[part]
-				epoch := awaitAttached(ctx, t, env, 0, 0)
-				before, err := env.WaitForIdleCache(ctx)
-				must.NoError(t, err)
-				must.NoError(t, env.Restart(ctx, part, 0, kill))
-				awaitAttached(ctx, t, env, epoch+1, kinds)
-				if changed := rowsWrittenSince(ctx, t, env, before); len(changed) > 0 {
-					t.Errorf("a restart of the %s with nothing changed wrote %v", part, changed)
-				}
-				expectWorking(ctx, t, c, s)
-			})
-		}
-	}
-	t.Run("one connection for each agent", func(t *testing.T) { testSingleConnection(t, env) })
-}
-
 // allKinds counts the ten kinds that are cached by default, plus applications and clusters.
 const allKinds = 12
 
-// awaitAttached waits until the account is connected at epoch or later, with at least that many live kinds and no
-// pending kinds. It returns the current epoch.
-func awaitAttached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64, kinds int) uint64 {
+// awaitAttached waits until the account is connected, with at least that many live kinds and no pending kinds.
+func awaitAttached(ctx context.Context, t *testing.T, env *testenv.Env, kinds int) {
 	t.Helper()
-	var found uint64
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		client, err := env.Bridges[0].AdminClient()
 		if err != nil {
@@ -59,17 +35,14 @@ func awaitAttached(ctx context.Context, t *testing.T, env *testenv.Env, epoch ui
 			if a.GetName() != env.Clusters[0].Account {
 				continue
 			}
-			if a.GetState() != "connected" || a.GetEpoch() < epoch || len(a.GetKindsPending()) > 0 ||
-				len(a.GetKindsLive()) < kinds {
-				return fmt.Errorf("account is %s at epoch %d (want %d), live %v, pending %v", a.GetState(),
-					a.GetEpoch(), epoch, a.GetKindsLive(), a.GetKindsPending())
+			if a.GetState() != "connected" || len(a.GetKindsPending()) > 0 || len(a.GetKindsLive()) < kinds {
+				return fmt.Errorf("account is %s, live %v, pending %v", a.GetState(), a.GetKindsLive(),
+					a.GetKindsPending())
 			}
-			found = a.GetEpoch()
 			return nil
 		}
 		return fmt.Errorf("account %s is not there", env.Clusters[0].Account)
 	}))
-	return found
 }
 
 // expectWorking checks that a read through the agent succeeds and that a change reaches the cache.

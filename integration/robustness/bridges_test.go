@@ -1,6 +1,4 @@
-// Package multibridge runs the end-to-end test with an agent that is connected to a different bridge than Clouddriver
-// is.
-package multibridge
+package robustness
 
 import (
 	"context"
@@ -48,17 +46,6 @@ func TestClouddriver_ReachesAgentOnAnotherBridge(t *testing.T) {
 		_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 		must.NoError(t, err)
 		t.Logf("second deploy %s", took)
-	})
-	t.Run("a deploy waits for an agent whose bridge was killed, and is done when both are back", func(t *testing.T) {
-		ctx := must.Context(t, 3*time.Minute)
-		must.NoError(t, env.Stop(ctx, "bridge", 1, true))
-		started := make(chan error, 1)
-		go func() { started <- env.Start(ctx, "bridge", 1) }()
-		_, err := s.Deploy(ctx, s.Manifests(1, "three")...)
-		must.NoError(t, <-started)
-		must.NoError(t, err)
-		_, _, err = s.AwaitViews(ctx, scenario.Running(1))
-		must.NoError(t, err)
 	})
 	t.Run("a stopping bridge redirects its agent", func(t *testing.T) {
 		ctx := must.Context(t, 3*time.Minute)

@@ -1,4 +1,4 @@
-package atmostonce
+package robustness
 
 import (
 	"context"

@@ -1,9 +1,4 @@
-// Package atmostonce injects faults at each critical point of an operation. It checks that a write is applied at most
-// once and that Clouddriver gets the true outcome.
-//
-// The bridge, agent, API server, database and Clouddriver are real. A TCP proxy between agent and bridge can drop
-// connections, and an HTTP proxy between agent and API server can hold requests and responses.
-package atmostonce
+package robustness
 
 import (
 	"bytes"
@@ -35,7 +30,7 @@ const (
 	otherAccount = "other"
 )
 
-// fixture is an environment with proxies for fault injection.
+// fixture is an environment with one bridge and one agent, in which a test orders the events of an operation.
 type fixture struct {
 	env           *testenv.Env
 	bridgeProxy   *faultnet.Proxy
@@ -44,18 +39,18 @@ type fixture struct {
 	account       string
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T, clouddriver string) *fixture {
 	t.Helper()
 	w := &fixture{bridgeProxy: faultnet.Start(t), api: newAPIProxy(t), otherAPI: newAPIProxy(t)}
 	w.env = testenv.UpForTest(t, testenv.Options{
-		Cluster: testenv.EmbeddedCluster,
+		Clouddriver: clouddriver, Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,
 		Configure: func(config map[string]any) {
 			config["kubernetes"] = mergeMaps(config["kubernetes"],
 				map[string]any{"jobExecutor": map[string]any{"retries": map[string]any{"enabled": true,
 					"maxAttempts": 3, "backOffInMs": 200}}})
 		},
 		ConfigureBridge: func(config map[string]any) {
-			config["operations"] = mergeMaps(config["operations"], map[string]any{"absentWait": "10s"})
+			config["operations"] = map[string]any{"agentWaitTimeout": agentWaitTimeout.String()}
 		},
 		ConfigureAgent: func(config map[string]any) {
 			c := config["clouddriver"].(map[string]any)
@@ -147,8 +142,6 @@ func (w *fixture) run(t *testing.T, account string, timeout time.Duration, stdin
 	t.Helper()
 	return awaitResult(t, w.startCommand(t.Context(), account, timeout, stdin, argv...))
 }
-
-const waitTimeout = 90 * time.Second
 
 func awaitResult(t *testing.T, r <-chan result) result {
 	t.Helper()

@@ -1,4 +1,4 @@
-package multibridge
+package robustness
 
 import (
 	"context"

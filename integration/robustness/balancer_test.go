@@ -1,4 +1,4 @@
-package multibridge
+package robustness
 
 import (
 	"context"
@@ -75,12 +75,9 @@ func TestNginx_ServesAgentsOfEveryRelease(t *testing.T) {
 		// Round robin sends the second of the three streams to the other bridge.
 		must.NoError(t, awaitRelayed(ctx, 1, env.Bridges...))
 	}
-	releases, err := os.ReadFile("../compat/releases.txt")
-	must.NoError(t, err)
-	for line := range strings.Lines(string(releases)) {
-		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
-		t.Run(version, func(t *testing.T) {
-			deployWith(t, testenv.Release(t, commit)[testenv.AgentProgram], "v"+strings.ReplaceAll(version, ".", "-"))
+	for _, r := range listReleases(t) {
+		t.Run(r.version, func(t *testing.T) {
+			deployWith(t, testenv.Release(t, r.commit)[testenv.AgentProgram], "v"+strings.ReplaceAll(r.version, ".", "-"))
 		})
 	}
 	t.Run("current", func(t *testing.T) { deployWith(t, current, "current") })
@@ -101,7 +98,10 @@ func TestNginx_WriteIsAppliedOnceWhenBridgeFails(t *testing.T) {
 	const sessionBridge, relayBridge = 1, 2
 	nginx, api := testenv.Nginx(t), newAPIProxy(t)
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster,
-		Bridges: 3, ConfigureBridge: behindProxy, ConfigureAgent: api.configureAgent, Populate: api.connect})
+		Bridges: 3, ConfigureBridge: behindProxy, ConfigureAgent: func(config map[string]any) {
+			account := config["kubernetes"].(map[string]any)["accounts"].([]any)[0].(map[string]any)
+			account["kubeconfigFile"] = api.kubeconfig
+		}, Populate: func(_ context.Context, kubeconfig string) error { return api.SetKubeconfig(kubeconfig) }})
 	// Each upstream prefers one bridge and fails over to the other, so that the test knows which bridge relays.
 	recipe := nginxRecipe(t, env.Bridges[sessionBridge], env.Bridges[relayBridge])
 	recipe = replaceOnce(t, recipe, env.Bridges[sessionBridge].Agents, env.Bridges[sessionBridge].Agents+" backup")
@@ -123,10 +123,10 @@ func TestNginx_WriteIsAppliedOnceWhenBridgeFails(t *testing.T) {
 			ctx := must.Context(t, 3*time.Minute)
 			must.NoError(t, env.Restart(ctx, "agent", 0, false))
 			must.NoError(t, awaitRelayed(ctx, 2, env.Bridges[relayBridge]))
-			applied, respond := api.holdNextCreate(t)
+			held, writesBefore := api.hold(t, holdResponse, http.MethodPost, "/services"), len(api.listWrites())
 			result, stopped := make(chan error, 1), make(chan error, 1)
 			go func() { result <- createService(ctx, env, name) }()
-			must.Receive(t, time.Minute, "the API server to apply the write", applied)
+			must.Receive(t, time.Minute, "the API server to apply the write", held.arrived)
 
 			switch test.fault {
 			case "kill":
@@ -138,11 +138,11 @@ func TestNginx_WriteIsAppliedOnceWhenBridgeFails(t *testing.T) {
 				// The bridge can respond only because it waits for the write.
 				must.NoError(t, awaitNotServing(ctx, env.Bridges[test.bridge]))
 			}
-			respond()
+			held.release()
 
 			must.NoError(t, must.Receive(t, 2*time.Minute, "the result of the write", result))
 			must.NoError(t, awaitCached(ctx, env, name))
-			if n := api.creates.Swap(0); n != 1 {
+			if n := len(api.listWrites()) - writesBefore; n != 1 {
 				t.Errorf("the API server received %d writes, want 1", n)
 			}
 			if test.fault == "freeze" {
