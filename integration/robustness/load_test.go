@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -233,6 +234,10 @@ func (o *operation) command() (stdin string, arguments []string) {
 	}
 }
 
+// unknownPattern matches Fairlead's advice for an unknown outcome, and kubectl's errors for a request without a response.
+var unknownPattern = regexp.MustCompile(
+	`check the resource before you retry|Unable to connect to the server|(Post|Patch|Put|Delete) "http`)
+
 // runJob runs a command through the plugin, and classifies its result as Clouddriver and its user would.
 func runJob(ctx context.Context, host *testenv.REST, account, stdin string,
 	arguments ...string) (result outcome, output, message string) {
@@ -251,7 +256,7 @@ func runJob(ctx context.Context, host *testenv.REST, account, stdin string,
 		return succeeded, output, job.Error
 	case job.Killed, strings.Contains(job.Error, "nothing was changed"): // Clouddriver retries a killed command.
 		return notStarted, output, job.Error
-	case strings.Contains(job.Error, "check the resource before you retry"):
+	case unknownPattern.MatchString(job.Error):
 		return unknown, output, job.Error
 	default:
 		return rejected, output, job.Error
