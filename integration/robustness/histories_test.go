@@ -33,22 +33,28 @@ func TestHistories_KeepPromises(t *testing.T) {
 	seeds := seed.Consecutive(t, seedsPerRound)
 	totals := counts{}
 	for len(seeds) > 0 {
-		// After a failure, the state of the installation is unknown, so the next history gets a new one.
-		t.Run(fmt.Sprint("from-", seeds[0]), func(t *testing.T) {
-			batch := seeds[:min(len(seeds), maxHistoriesPerInstall)]
-			remaining := seeds
-			seeds = nil // If the installation does not start, the test ends.
-			i := newInstall(t)
-			for _, s := range batch {
-				remaining = remaining[1:]
-				if !t.Run(fmt.Sprint("seed-", s), func(t *testing.T) { runHistory(t, i, newPlan(s), totals) }) {
-					break
-				}
-			}
-			seeds = remaining
-		})
+		started := runBatch(t, seeds[:min(len(seeds), maxHistoriesPerInstall)], totals)
+		if started == 0 {
+			break
+		}
+		seeds = seeds[started:]
 	}
 	t.Log("totals:", totals)
+}
+
+// runBatch runs histories on a new installation, and returns how many have started. It stops at the first failure,
+// after which the state of the installation is unknown.
+func runBatch(t *testing.T, seeds []uint64, totals counts) (started int) {
+	t.Run(fmt.Sprint("from-", seeds[0]), func(t *testing.T) {
+		i := newInstall(t)
+		for _, s := range seeds {
+			started++
+			if !t.Run(fmt.Sprint("seed-", s), func(t *testing.T) { runHistory(t, i, newPlan(s), totals) }) {
+				return
+			}
+		}
+	})
+	return started
 }
 
 // history is one run of a plan.
