@@ -228,14 +228,14 @@ func findStaleField(want, got string) string {
 	return ""
 }
 
-// readSteadyRows returns the time of the last write of each row and link of the steady resources.
+// readSteadyRows returns the time of the last write, and any body, of each row and link of the steady resources.
 func (i *install) readSteadyRows(t *testing.T) map[string]string {
 	t.Helper()
 	await(t, "the rows of the steady resources", i.flushCache)
 	rows := map[string]string{}
 	for _, kind := range tableTypes() {
 		for _, query := range []string{
-			"SELECT CONCAT(agent, ' ', id), last_updated FROM cats_v1_%s WHERE id LIKE ?",
+			"SELECT CONCAT(agent, ' ', id), CONCAT(last_updated, ' ', body) FROM cats_v1_%s WHERE id LIKE ?",
 			"SELECT CONCAT(rel_agent, ' ', id, ' -> ', rel_id), last_updated FROM cats_v1_%s_rel WHERE id LIKE ?",
 		} {
 			found, err := i.queryPairs(t.Context(), fmt.Sprintf(query, kind), "%:"+steadyName+"%")
@@ -256,12 +256,12 @@ func (h *history) checkSteadyRows(t *testing.T, before map[string]string) {
 	}
 	wasRemoved := slices.ContainsFunc(h.closures, func(c closure) bool { return c.account == soleAccount })
 	after := h.readSteadyRows(t)
-	for item, writtenAt := range before {
+	for item, version := range before {
 		if wasRemoved && strings.Contains(item, soleAccount+"/") {
 			continue
 		}
-		if after[item] != writtenAt {
-			t.Errorf("the unchanged %s was deleted or written again", item)
+		if after[item] != version {
+			t.Errorf("the unchanged %s was deleted or written again:\nbefore: %s\nafter:  %s", item, version, after[item])
 		}
 	}
 }
