@@ -77,7 +77,8 @@ func TestNginx_ServesAgentsOfEveryRelease(t *testing.T) {
 	}
 	for _, r := range listReleases(t) {
 		t.Run(r.version, func(t *testing.T) {
-			deployWith(t, testenv.Release(t, r.commit)[testenv.AgentProgram], "v"+strings.ReplaceAll(r.version, ".", "-"))
+			program := testenv.Release(t, r.commit)[testenv.AgentProgram]
+			deployWith(t, program, "v"+strings.ReplaceAll(r.version, ".", "-"))
 		})
 	}
 	t.Run("current", func(t *testing.T) { deployWith(t, current, "current") })

@@ -99,7 +99,8 @@ func revokeTokens(ctx context.Context, admin adminClient) error {
 		if token.GetRevoked() || !slices.Contains(token.GetAccounts(), soleAccount) {
 			continue
 		}
-		if _, err := admin.RevokeToken(ctx, connect.NewRequest(&adminv1.RevokeTokenRequest{Id: token.GetId()})); err != nil {
+		request := connect.NewRequest(&adminv1.RevokeTokenRequest{Id: token.GetId()})
+		if _, err := admin.RevokeToken(ctx, request); err != nil {
 			return err
 		}
 	}

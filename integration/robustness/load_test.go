@@ -147,9 +147,8 @@ func (h *history) runEveryStep(t *testing.T) {
 		for _, kind := range []string{serviceKind, deploymentKind, secretKind} {
 			number++
 			s := h.newScript(number, kind, account)
-			verbs := []verb{apply, remove, apply, outsideEdit, patch, get}
-			verbs = append(verbs, map[string]verb{serviceKind: remove, deploymentKind: scale, secretKind: applyRejected}[kind])
-			for n, v := range verbs {
+			last := map[string]verb{serviceKind: remove, deploymentKind: scale, secretKind: applyRejected}[kind]
+			for n, v := range []verb{apply, remove, apply, outsideEdit, patch, get, last} {
 				s.steps = append(s.steps, step{verb: v, host: (number + n) % bridgeCount, variant: 2})
 			}
 			running.Go(func() { h.runScript(t.Context(), t, s, true) })
@@ -234,7 +233,7 @@ func (o *operation) command() (stdin string, arguments []string) {
 	}
 }
 
-// unknownPattern matches Fairlead's advice for an unknown outcome, and kubectl's errors for a request without a response.
+// unknownPattern matches Fairlead's advice for an unknown outcome, and kubectl's errors for a lost response.
 var unknownPattern = regexp.MustCompile(
 	`check the resource before you retry|Unable to connect to the server|(Post|Patch|Put|Delete) "http`)
 

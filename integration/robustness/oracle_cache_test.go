@@ -163,8 +163,8 @@ func (i *install) flushCache(ctx context.Context) error {
 			if !isSentinel(object.GetName()) {
 				continue
 			}
-			_, err := i.resources(kind, object.GetNamespace()).Patch(ctx, object.GetName(), types.MergePatchType, change,
-				metav1.PatchOptions{})
+			resources := i.resources(kind, object.GetNamespace())
+			_, err := resources.Patch(ctx, object.GetName(), types.MergePatchType, change, metav1.PatchOptions{})
 			if err != nil {
 				return err
 			}

@@ -131,12 +131,14 @@ func (i *install) createFixedResources(ctx context.Context) error {
 func (i *install) awaitFixedPods(t *testing.T) {
 	t.Helper()
 	await(t, "the fixed Deployments", func(ctx context.Context) error {
-		list, err := i.resources(deploymentKind, metav1.NamespaceAll).List(ctx, metav1.ListOptions{LabelSelector: "app"})
+		deployments := i.resources(deploymentKind, metav1.NamespaceAll)
+		list, err := deployments.List(ctx, metav1.ListOptions{LabelSelector: "app"})
 		if err != nil {
 			return err
 		}
 		for _, deployment := range list.Items {
-			if available, _, _ := unstructured.NestedInt64(deployment.Object, "status", "availableReplicas"); available != 1 {
+			available, _, _ := unstructured.NestedInt64(deployment.Object, "status", "availableReplicas")
+			if available != 1 {
 				return fmt.Errorf("%s/%s is not available", deployment.GetNamespace(), deployment.GetName())
 			}
 		}
