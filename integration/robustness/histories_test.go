@@ -91,6 +91,7 @@ func runHistory(t *testing.T, i *install, p plan, totals counts) {
 	h.awaitServing(t)
 	steady := h.readSteadyRows(t)
 
+	stopWatching := h.watchRows(t)
 	stopLoad := h.startLoad(t)
 	h.injectFaults(t)
 	awaitResults := stopLoad()
@@ -100,6 +101,7 @@ func runHistory(t *testing.T, i *install, p plan, totals counts) {
 	h.runEveryStep(t)
 	h.checkCache(t, "after changes without faults")
 	awaitResults()
+	stopWatching()
 	h.record("all operations have ended")
 
 	h.checkOperations(t)

@@ -124,11 +124,24 @@ func (h *history) startLoad(t *testing.T) (stop func() (awaitResults func())) {
 			running.Go(func() { h.runScript(ctx, t, s, false) })
 		}
 	})
+	running.Go(func() { h.editBusyServices(ctx, t) })
 	t.Cleanup(running.Wait)
 	return func() func() {
 		cancel()
 		h.setDelaysWrites(false)
 		return running.Wait
+	}
+}
+
+// editBusyServices keeps changes in flight to the cache, even while a fault blocks all operations.
+func (h *history) editBusyServices(ctx context.Context, t *testing.T) {
+	for n := 0; sleep(ctx, scriptInterval); n++ {
+		for _, account := range accountNames() {
+			s := &script{kind: serviceKind, account: account, name: fmt.Sprint(busyName, n%busyServices)}
+			if err := h.changeOutside(ctx, s, outsideEdit, n); err != nil && ctx.Err() == nil {
+				t.Errorf("edit %s: %v", s.name, err)
+			}
+		}
 	}
 }
 

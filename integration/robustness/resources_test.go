@@ -23,6 +23,12 @@ const (
 	sentinelName = "sentinel"
 )
 
+// Each account also has busyServices Services with this prefix, which change constantly.
+const (
+	busyName     = "busy"
+	busyServices = 5
+)
+
 // These are the kinds of the load, as Clouddriver spells them.
 const (
 	deploymentKind = "deployment"
@@ -112,6 +118,11 @@ func (i *install) createFixedResources(ctx context.Context) error {
 				documents = append(documents, m.String())
 			}
 		}
+		for n := range busyServices {
+			m := manifest{kind: serviceKind, namespace: account, name: fmt.Sprint(busyName, n), application: busyName,
+				tier: "t0"}
+			documents = append(documents, m.String())
+		}
 	}
 	for _, document := range documents {
 		var object unstructured.Unstructured
@@ -149,7 +160,8 @@ func (i *install) awaitFixedPods(t *testing.T) {
 // deleteResources deletes what the load has left. The next history checks that their rows are gone.
 func (i *install) deleteResources(t *testing.T) {
 	t.Helper()
-	load := metav1.ListOptions{LabelSelector: fmt.Sprintf("app, app notin (%s, %s)", steadyName, sentinelName)}
+	fixed := strings.Join([]string{steadyName, sentinelName, busyName}, ",")
+	load := metav1.ListOptions{LabelSelector: "app, app notin (" + fixed + ")"}
 	for _, account := range accountNames() {
 		for _, kind := range []string{deploymentKind, serviceKind, secretKind} {
 			must.NoError(t, i.resources(kind, account).DeleteCollection(t.Context(), metav1.DeleteOptions{}, load))
