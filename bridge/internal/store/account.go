@@ -228,7 +228,7 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 			return err
 		}
 		if checks.AuditEntry != nil {
-			if err := addAuditEntry(ctx, tx, *checks.AuditEntry); err != nil {
+			if err := s.addAuditEntry(ctx, tx, *checks.AuditEntry); err != nil {
 				return err
 			}
 		}

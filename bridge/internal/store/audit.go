@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"time"
 
@@ -22,11 +23,11 @@ type AuditEntry struct {
 
 // AddAuditEntry appends an entry to the audit log. The database assigns its ID and time.
 func (s *Store) AddAuditEntry(ctx context.Context, a AuditEntry) error {
-	return addAuditEntry(ctx, s.db, a)
+	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error { return s.addAuditEntry(ctx, tx, a) })
 }
 
-func addAuditEntry(ctx context.Context, db sqlExecutor, a AuditEntry) error {
-	_, err := db.ExecContext(ctx,
+func (s *Store) addAuditEntry(ctx context.Context, tx *sql.Tx, a AuditEntry) error {
+	_, err := s.insertInOrder(ctx, tx, "fairlead_audit",
 		`INSERT INTO fairlead_audit (at, actor, role, remote, bridge, action, target, detail, outcome, outcome_code, dry_run,
  no_wait, rollout_id) VALUES (`+nowExpression+`, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		a.Actor, a.Role, a.Remote, a.Bridge, a.Action, a.Target, a.Detail, a.Outcome, string(a.OutcomeCode), a.DryRun,

@@ -56,12 +56,12 @@ func (e changeEntry) add(kind ChangeKind, keys ...string) {
 	}
 }
 
-func appendChange(ctx context.Context, db sqlExecutor, entry changeEntry) error {
+func (s *Store) appendChange(ctx context.Context, tx *sql.Tx, entry changeEntry) error {
 	text, err := json.Marshal(entry)
 	if err != nil {
 		return err
 	}
-	_, err = db.ExecContext(ctx, appendChangeSQL, rand.Int64(), string(text))
+	_, err = s.insertInOrder(ctx, tx, "fairlead_change", appendChangeSQL, rand.Int64(), string(text))
 	return err
 }
 
@@ -74,7 +74,7 @@ func (s *Store) runLoggedTransaction(ctx context.Context, f func(*sql.Tx, change
 		if err := f(tx, entry); err != nil || len(entry) == 0 {
 			return err
 		}
-		err := appendChange(ctx, tx, entry)
+		err := s.appendChange(ctx, tx, entry)
 		isLogMissing = IsNoTable(err)
 		return err
 	})
@@ -103,7 +103,8 @@ func (s *Store) execLogged(ctx context.Context, kind ChangeKind, keys []string, 
 // PruneChanges deletes old entries of the change log. It must run about once a minute, because it also appends an empty
 // entry, which moves the cursors of an idle installation away from the entries that expire next.
 func (s *Store) PruneChanges(ctx context.Context) error {
-	if err := appendChange(ctx, s.db, changeEntry{}); err != nil {
+	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error { return s.appendChange(ctx, tx, changeEntry{}) })
+	if err != nil {
 		return fmt.Errorf("cannot write the change log: %w", err)
 	}
 

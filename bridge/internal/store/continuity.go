@@ -157,7 +157,7 @@ func (s *Store) recordRestore(ctx context.Context, lost Mark, state continuitySt
 		if _, err := tx.ExecContext(ctx, deleteAwaitedMarksSQL); err != nil {
 			return err
 		}
-		return addAuditEntry(ctx, tx, entry)
+		return s.addAuditEntry(ctx, tx, entry)
 	})
 	if err != nil {
 		return fmt.Errorf("cannot record a database restore: %w", err)

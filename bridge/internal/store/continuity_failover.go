@@ -87,7 +87,7 @@ func (s *Store) recordFailover(ctx context.Context, tx *sql.Tx, own Mark, state 
 			return false, err
 		}
 	}
-	return true, addAuditEntry(ctx, tx, s.newLossEntry(failoverAction, own))
+	return true, s.addAuditEntry(ctx, tx, s.newLossEntry(failoverAction, own))
 }
 
 // awaitedPrefix includes the last restore, so that a restore ends the wait even if an older bridge records it.

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -34,19 +33,6 @@ func (s statement) in(dialect cats.Dialect) statement {
 		s.text = s.postgresText
 	}
 	return s
-}
-
-// insertReturningID inserts one row, and returns the generated value of its column "id".
-func (s *Store) insertReturningID(ctx context.Context, insert string, args ...any) (id int64, err error) {
-	if s.isPostgres() {
-		err = s.db.QueryRowContext(ctx, insert+" RETURNING id", args...).Scan(&id)
-		return id, err
-	}
-	result, err := s.db.ExecContext(ctx, insert, args...)
-	if err != nil {
-		return 0, err
-	}
-	return result.LastInsertId()
 }
 
 // upsertable prepares the rows of a multi-row upsert. PostgreSQL rejects a statement that has a key twice, so only the

@@ -80,7 +80,8 @@ func isDuplicateKey(err error) bool {
 func IsConflict(err error) bool {
 	n := errorNumber(err)
 	return n == errDeadlock || n == errLockWaitTimeout || n == errGroupReplicationConflict ||
-		hasState(err, stateDeadlock, stateLockNotAvailable, stateSerializationFailure)
+		hasState(err, stateDeadlock, stateLockNotAvailable, stateSerializationFailure) ||
+		errors.Is(err, errSequenceAdvanced)
 }
 
 // IsLockTimeout reports whether a transaction timed out waiting for a lock. An immediate retry may time out again,

@@ -108,12 +108,19 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	return nil
 }
 
-// repairSchemaVersionTable inserts the initial row that goose requires, in case a bridge was interrupted between
-// creating schemaVersionTable and inserting that row.
+// repairSchemaVersionTable lets goose add rows to schemaVersionTable. It advances the table's sequence, and inserts the
+// initial row, in case a bridge was interrupted between creating the table and inserting that row.
 func (s *Store) repairSchemaVersionTable(ctx context.Context) error {
 	exists, err := s.tableExists(ctx, schemaVersionTable)
 	if err != nil || !exists {
 		return err
+	}
+	if s.isPostgres() {
+		// Only the owner can advance the sequence or migrate. Any other user can still start with a current schema.
+		err := s.advanceSequence(ctx, s.db.DB, schemaVersionTable)
+		if err != nil && !hasState(err, stateInsufficientPrivilege) {
+			return err
+		}
 	}
 	_, err = s.db.ExecContext(ctx,
 		`INSERT INTO `+schemaVersionTable+` (version_id, is_applied) SELECT 0, TRUE FROM (SELECT COUNT(*) AS n FROM `+

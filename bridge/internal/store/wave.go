@@ -41,8 +41,12 @@ func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string)
 	if err != nil {
 		return 0, err
 	}
-	id, err := s.insertReturningID(ctx,
-		`INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+nowExpression+`)`, actor, string(text))
+	var id int64
+	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) (err error) {
+		id, err = s.insertInOrder(ctx, tx, "fairlead_wave",
+			`INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+nowExpression+`)`, actor, string(text))
+		return err
+	})
 	if err != nil {
 		return 0, fmt.Errorf("cannot create wave: %w", err)
 	}
