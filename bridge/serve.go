@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/fiat"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/scrub"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
@@ -139,6 +140,11 @@ func (b *Bridge) initFromDatabase(ctx context.Context) (*identity.Authority, err
 		if err == nil {
 			b.log.Info("certificate authority loaded", "pin", authority.Pin())
 			return authority, nil
+		}
+		if errors.Is(err, identity.ErrWrongKey) {
+			if other, found := doctor.FindOtherInstallation(ctx, b.cfg, b.store); found {
+				return nil, errors.New(other.String())
+			}
 		}
 		if !store.IsUnavailable(err) {
 			return nil, err

@@ -18,6 +18,9 @@ const clouddriverStartTimeout = 5 * time.Minute
 
 const noProbeResult = "no current result, because a Clouddriver is starting or not reporting, or its plugin is outdated"
 
+// CheckTableNamespace also has the warning of a running bridge whose peers use another table namespace.
+const CheckTableNamespace = "database-namespace"
+
 const tableNamespaceFix = "set cache.tableNamespace to the value of Clouddriver's sql.table-namespace"
 
 // cacheProbeChecks returns the check that each Clouddriver reads what the bridge writes, and the released name of one
@@ -26,7 +29,7 @@ func cacheProbeChecks() []check {
 	return []check{
 		{"database-shared", "each Clouddriver reads its cache and, in SQL mode, the bridge's latest write",
 			cacheReadsSkipReason, checkCacheReads},
-		{"database-namespace", "the bridge and Clouddriver use the same cache tables",
+		{CheckTableNamespace, "the bridge and Clouddriver use the same cache tables",
 			inSQLMode(configuredDatabaseSkipReason), checkTableNamespace},
 	}
 }

@@ -80,13 +80,17 @@ func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Fin
 	}
 	switch {
 	case errors.Is(err, identity.ErrWrongKey):
+		if other, found := FindOtherInstallation(ctx, cfg, s); found {
+			return []Finding{other}
+		}
 		return []Finding{{
 			Check: "key-file",
 			Level: Fault,
 			Code:  reasoncode.Mismatch,
 			Text: fmt.Sprintf("key file %s cannot decrypt the secrets in database %s: %v", cfg.KeyFile, s.Address(),
 				err),
-			Fix: "use the same key file for all bridges of an installation (if the file is lost, see docs/runbooks/lost-key.md)",
+			Fix: "use a separate database for each Spinnaker, and the same key file for all of its bridges " +
+				"(if the file is lost, see docs/runbooks/lost-key.md)",
 		}}
 	case err != nil:
 		return []Finding{{

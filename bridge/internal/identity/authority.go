@@ -76,7 +76,8 @@ func decryptAuthority(key *Keyring, ciphertext []byte) (*Authority, error) {
 	if errors.Is(err, ErrWrongKey) {
 		return nil, fmt.Errorf(
 			"the CA in the database was encrypted with a different key; "+
-				"give this bridge the same key file as the other bridges. "+
+				"if another installation uses this database, give this Spinnaker a separate database. "+
+				"Otherwise, give this bridge the same key file as the other bridges. "+
 				"After a restore, add the backup's key (docs/administer/backup.md). "+
 				"If the key is lost, follow docs/runbooks/lost-key.md (%w)", err)
 	}

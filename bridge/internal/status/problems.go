@@ -17,8 +17,8 @@ import (
 // BridgeProblems returns the problems of this bridge and its dependencies. It reads only memory.
 func (m *Monitor) BridgeProblems() []problem.Finding { return doctor.Problems(m.Target()) }
 
-// PeerReport returns what other bridges learn from this one: its problems, and a passed check if it has a plugin. It
-// omits that the bridge is starting, which is part of every rolling update.
+// PeerReport returns what other bridges learn from this one: its problems, its table namespace, and a passed check if
+// it has a plugin. It omits that the bridge is starting, which is part of every rolling update.
 func (m *Monitor) PeerReport() []problem.Finding {
 	list := slices.DeleteFunc(m.BridgeProblems(), func(f problem.Finding) bool {
 		if f.Check == capacity.CheckName {
@@ -34,6 +34,9 @@ func (m *Monitor) PeerReport() []problem.Finding {
 	}
 	if m.opts.Config.Plugin.MutualTLS {
 		list = slices.Insert(list, 0, reportingFinding(m.opts.Plugin().ReportingClouddrivers()))
+	}
+	if !m.opts.Config.Cache.IsPolling() {
+		list = append(list, m.tableNamespaceFinding())
 	}
 	if m.opts.PluginCallers.IsPluginConnected() {
 		list = slices.Insert(list, 0, pluginIsConnected())

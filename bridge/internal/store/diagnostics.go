@@ -242,6 +242,12 @@ func (s *Store) tableNamespaces(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
+// OtherTableNamespaces lists the table namespaces of the Clouddriver caches in this database, except for own.
+func (s *Store) OtherTableNamespaces(ctx context.Context, own string) ([]string, error) {
+	names, err := s.tableNamespaces(ctx)
+	return slices.DeleteFunc(names, func(name string) bool { return strings.EqualFold(name, own) }), err
+}
+
 // newerSchemaVersion returns the schema version of the fairlead_* tables if it is newer than this binary supports, and
 // 0 otherwise.
 func (s *Store) newerSchemaVersion(ctx context.Context) (int64, error) {
