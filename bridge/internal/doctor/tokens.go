@@ -61,9 +61,11 @@ func tokenChecks() []check {
 func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 	findings = sharedTokenFindings(env.Tokens.Shared, env.Now)
 	if at := env.Tokens.LastRestore; env.Now.Sub(at) < restoreReportPeriod {
-		findings = append(findings, noteFinding(reasoncode.Unauthorized, "a restore of the database was detected "+
-			humantime.FormatAgo(at, env.Now)+", so tokens that were revoked after the backup can be valid again",
-			`run "fairlead token list", revoke them again, and complete the steps in docs/administer/backup.md`)...)
+		findings = append(findings, warningFinding(reasoncode.Unauthorized, "a restore of the database was detected "+
+			humantime.FormatAgo(at, env.Now)+", so tokens that were revoked after the backup can be valid again, "+
+			"and agents with newer tokens are rejected",
+			`run "fairlead token list", repeat the revocations and joins, and complete the steps in `+
+				"docs/administer/backup.md")...)
 	}
 	byState, isRetrying := map[identity.TokenState][]string{}, map[identity.TokenState]bool{}
 	for _, t := range env.Tokens.List {

@@ -16,7 +16,7 @@ import (
 // fairlead_continuity has these rows:
 //
 //	id                       mark                                     restored
-//	COUNTER (upper case)     the counter's value                      0
+//	COUNTER (TIME-RANDOM)    the counter's value                      0
 //	awaited-RESTORE-COUNTER  the value that the counter must reach    0
 //	decision-TIME-RANDOM     when the decision was made               0
 //	failover                 when the last failover was detected      0

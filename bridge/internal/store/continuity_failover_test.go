@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -212,7 +213,7 @@ func testLongLoss(t *testing.T, f failoverFixture) {
 }
 
 func testLostRestoreRecord(t *testing.T, f failoverFixture) {
-	f.a.ReturnMark(store.Mark{Counter: "LOST", Value: advanceMark(t, f.a).Value})
+	f.a.ReturnMark(store.Mark{Counter: "LOST", Value: time.Now().Add(-time.Hour).UnixMilli()})
 	f.failOver()
 	expectRestores(t, f.db, f.a, 2)
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"crypto/rand"
 	"database/sql"
 	"fmt"
 	"maps"
@@ -28,7 +27,7 @@ const (
 // Mark is a value of a counter that the database has committed. Agents return marks to bridges of other releases, so
 // the JSON keys must not change.
 type Mark struct {
-	// Counter is a random ID. Only one bridge process advances the counter, and never after it has lost a decision.
+	// Counter is a unique ID. Only one bridge process advances the counter, and never after it has lost a decision.
 	Counter string `json:"c"`
 	// Value is at least the time of the commit, in Unix milliseconds by that bridge's clock.
 	Value int64 `json:"v"`
@@ -229,7 +228,7 @@ func (s *Store) createCounter(ctx context.Context, value int64) (state continuit
 
 	// A database that loses one of the earlier decisions also loses the new counter.
 	s.decisions.reset()
-	mark := Mark{Counter: rand.Text(), Value: value}
+	mark := Mark{Counter: newCounterID(value), Value: value}
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) (err error) {
 		if _, err := tx.ExecContext(ctx, createCounterSQL, mark.Counter, mark.Value); err != nil {
 			return err
@@ -271,7 +270,7 @@ func (s *Store) verifyReturnedMarks(ctx context.Context) error {
 }
 
 // verifyReturnedMark records a restore if the database has lost a mark, unless the mark's bridge may still confirm that
-// it has lost no decision.
+// it has lost no decision. A mark from a copy of the database has no effect.
 func (s *Store) verifyReturnedMark(ctx context.Context, mark Mark) error {
 	if time.Since(time.UnixMilli(mark.Value)) >= markTTL {
 		return nil
@@ -281,10 +280,13 @@ func (s *Store) verifyReturnedMark(ctx context.Context, mark Mark) error {
 		return err
 	}
 
-	var isRestore bool
+	var isRestore, isFromCopy bool
 	err = s.runOnPrimary(ctx, func(tx *sql.Tx) (err error) {
 		isRestore = false
 		if state, err = readContinuity(ctx, tx, mark.Counter); err != nil || state.hasMark(mark) {
+			return err
+		}
+		if isFromCopy, err = s.isFromCopy(ctx, tx, mark, state); err != nil || isFromCopy {
 			return err
 		}
 		hasSurvivingBridge := s.marks.wasRunningAt(mark) || state.hasAwaitedMarks
@@ -294,8 +296,15 @@ func (s *Store) verifyReturnedMark(ctx context.Context, mark Mark) error {
 		isRestore = true
 		return nil
 	})
-	if err != nil || !isRestore {
+	if err != nil {
 		return err
+	}
+	if isFromCopy {
+		s.log.Warn("an agent was connected to a bridge on a copy of the database; changes that were made there are "+
+			"not in this database", "at", time.UnixMilli(mark.Value).UTC())
+	}
+	if !isRestore {
+		return nil
 	}
 	return s.recordRestore(ctx, mark, state)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Fence identifies the only agent process that may write an account's cache, by holder and epoch. The epoch alone is
@@ -133,6 +134,9 @@ func (s *Store) acquireFence(ctx context.Context, tx *sql.Tx, req AttachRequest,
 		return result, err
 	}
 
+	if fence.isBehind(req) {
+		repaired = -time.Now().UnixMilli() // See MarkRowsLost.
+	}
 	if req.IsPolling || previousEpoch == 0 { // A polled or new account has no rows to repair.
 		repaired = lastRestore
 	}
@@ -165,6 +169,10 @@ func (f fenceRow) isHeldByOther(req AttachRequest) bool {
 	hasNewerSession := req.IsReattach && f.epoch > req.ResumeEpoch
 	return f.holder != req.Instance || hasNewerSession
 }
+
+// isBehind reports whether the agent has attached the account in a database that has more of its writes than this one.
+// An agent can claim any epoch, so that must affect only its own account.
+func (f fenceRow) isBehind(req AttachRequest) bool { return f.epoch != 0 && f.epoch < req.ResumeEpoch }
 
 func (f fenceRow) isResumableBy(req AttachRequest) bool {
 	if req.Instance == "" || req.ResumeEpoch == 0 {
