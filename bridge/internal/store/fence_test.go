@@ -29,6 +29,10 @@ func testAttachIncrementsEpoch(t *testing.T, d *storetest.DB) {
 	step("b", 0, 4, false)
 	step("a", 3, 5, false)
 	step("a", 99, 100, false) // the database was restored to a state older than the agent's
+	repaired := store.Fence{Account: "prod", HolderInstance: "a", Epoch: 100}
+	if err := s.CompleteRepair(t.Context(), repaired, 0); err != nil {
+		t.Fatal(err)
+	}
 	step("a", 100, 101, true)
 	step("", 0, 102, false)
 	step("", 102, 103, false)
