@@ -1,6 +1,8 @@
 package store
 
 import (
+	"context"
+	"database/sql"
 	"slices"
 	"strings"
 
@@ -33,6 +35,19 @@ func (s statement) in(dialect cats.Dialect) statement {
 		s.text = s.postgresText
 	}
 	return s
+}
+
+// insertInOrder inserts one row whose generated column "id" exceeds that of every committed row, and returns the ID.
+// The caller must retry the transaction after a conflict.
+func (s *Store) insertInOrder(ctx context.Context, tx *sql.Tx, table, insert string, args ...any) (int64, error) {
+	if s.isPostgres() {
+		return s.insertInPostgresOrder(ctx, tx, table, insert, args)
+	}
+	result, err := tx.ExecContext(ctx, insert, args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.LastInsertId()
 }
 
 // upsertable prepares the rows of a multi-row upsert. PostgreSQL rejects a statement that has a key twice, so only the

@@ -12,7 +12,7 @@
 //     held until the commit, so an attach waits for writes in progress and blocks later ones.
 //   - A write to rows that bridges keep in memory logs their keys in the same transaction (change_write.go).
 //   - A write that nothing would repeat or repair is a decision, whose loss counts as a restore (decision.go).
-//   - A generated ID exceeds that of every committed row, even if its sequence has fallen behind (sequence.go).
+//   - A generated ID exceeds every committed one, even if its sequence has fallen behind (postgres_sequence.go).
 //   - Names are compared exactly, although the collation of Clouddriver's tables is case-insensitive on MySQL.
 //   - Times come from the database's clock, and are stored as Unix milliseconds in bigint columns.
 //   - On PostgreSQL, a session has no state between transactions, so a connection pooler can replace it.

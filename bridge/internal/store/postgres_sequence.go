@@ -13,17 +13,9 @@ import (
 // errSequenceAdvanced is a conflict. The transaction has used an ID that is too low, and its retry gets a higher one.
 var errSequenceAdvanced = errors.New("the sequence was behind the table's rows, and has been advanced")
 
-// insertInOrder inserts one row whose generated column "id" exceeds that of every committed row, and returns the ID.
-// The caller must retry the transaction after a conflict.
-func (s *Store) insertInOrder(ctx context.Context, tx *sql.Tx, table, insert string, args ...any) (int64, error) {
-	if !s.isPostgres() {
-		result, err := tx.ExecContext(ctx, insert, args...)
-		if err != nil {
-			return 0, err
-		}
-		return result.LastInsertId()
-	}
-
+// insertInPostgresOrder implements insertInOrder. It needs privileges on the sequence only if that is behind.
+func (s *Store) insertInPostgresOrder(ctx context.Context, tx *sql.Tx, table, insert string,
+	args []any) (int64, error) {
 	// The subquery reads one entry of the primary key, and does not see the new row. A duplicate ID returns no row.
 	var id, highest int64
 	err := tx.QueryRowContext(ctx, insert+` ON CONFLICT DO NOTHING
