@@ -33,12 +33,15 @@ func (m *Monitor) tableNamespaceConflicts() []problem.Finding {
 			if f.Check != tableNamespaceCheck || strings.EqualFold(f.Text, own) {
 				continue
 			}
-			return []problem.Finding{{Check: doctor.CheckTableNamespace, Level: problem.Warning,
-				Code: reasoncode.Mismatch,
-				Text: fmt.Sprintf("bridges on this database use different table namespaces (%s has %q, and %s has %q), "+
-					"so another installation may be using it", m.opts.Config.Name, own, bridge, f.Text),
-				Fix: "finish the update if you are changing cache.tableNamespace, or else " + doctor.SeparateDatabaseFix}}
+			return []problem.Finding{newNamespaceConflict(m.opts.Config.Name, own, bridge, f.Text)}
 		}
 	}
 	return nil
+}
+
+func newNamespaceConflict(bridge, namespace, otherBridge, otherNamespace string) problem.Finding {
+	return problem.Finding{Check: doctor.CheckTableNamespace, Level: problem.Warning, Code: reasoncode.Mismatch,
+		Text: fmt.Sprintf("bridges on this database use different table namespaces (%s has %q, and %s has %q), "+
+			"so another installation may be using it", bridge, namespace, otherBridge, otherNamespace),
+		Fix: "finish the update if you are changing cache.tableNamespace, or else " + doctor.SeparateDatabaseFix}
 }

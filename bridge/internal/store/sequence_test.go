@@ -23,7 +23,8 @@ func resetSequences(t *testing.T, d *storetest.DB) {
 
 func tablesWithGeneratedIDs(t *testing.T, d *storetest.DB) []string {
 	t.Helper()
-	tables := d.QueryStrings(t, `SELECT table_name FROM information_schema.columns WHERE table_name LIKE 'fairlead%' AND `+
+	tables := d.QueryStrings(t, `SELECT table_name FROM information_schema.columns
+ WHERE table_name LIKE 'fairlead%' AND `+
 		d.Pick(`table_schema = DATABASE() AND extra = 'auto_increment'`,
 			`(is_identity = 'YES' OR column_default LIKE 'nextval%')`))
 	slices.Sort(tables)

@@ -44,7 +44,8 @@ func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string)
 	var id int64
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) (err error) {
 		id, err = s.insertInOrder(ctx, tx, "fairlead_wave",
-			`INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+nowExpression+`)`, actor, string(text))
+			`INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+nowExpression+`)`,
+			actor, string(text))
 		return err
 	})
 	if err != nil {
