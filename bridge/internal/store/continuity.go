@@ -16,7 +16,7 @@ import (
 // fairlead_continuity has these rows:
 //
 //	id                       mark                                     restored
-//	COUNTER (upper case)     the counter's value                      0
+//	COUNTER (TIME-RANDOM)    the counter's value                      0
 //	awaited-RESTORE-COUNTER  the value that the counter must reach    0
 //	decision-TIME-RANDOM     when the decision was made               0
 //	failover                 when the last failover was detected      0
@@ -157,7 +157,7 @@ func (s *Store) recordRestore(ctx context.Context, lost Mark, state continuitySt
 		if _, err := tx.ExecContext(ctx, deleteAwaitedMarksSQL); err != nil {
 			return err
 		}
-		return addAuditEntry(ctx, tx, entry)
+		return s.addAuditEntry(ctx, tx, entry)
 	})
 	if err != nil {
 		return fmt.Errorf("cannot record a database restore: %w", err)

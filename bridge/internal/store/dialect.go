@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"slices"
 	"strings"
 
@@ -36,13 +37,13 @@ func (s statement) in(dialect cats.Dialect) statement {
 	return s
 }
 
-// insertReturningID inserts one row, and returns the generated value of its column "id".
-func (s *Store) insertReturningID(ctx context.Context, insert string, args ...any) (id int64, err error) {
+// insertInOrder inserts one row whose generated column "id" exceeds that of every committed row, and returns the ID.
+// The caller must retry the transaction after a conflict.
+func (s *Store) insertInOrder(ctx context.Context, tx *sql.Tx, table, insert string, args ...any) (int64, error) {
 	if s.isPostgres() {
-		err = s.db.QueryRowContext(ctx, insert+" RETURNING id", args...).Scan(&id)
-		return id, err
+		return s.insertInPostgresOrder(ctx, tx, table, insert, args)
 	}
-	result, err := s.db.ExecContext(ctx, insert, args...)
+	result, err := tx.ExecContext(ctx, insert, args...)
 	if err != nil {
 		return 0, err
 	}
