@@ -24,10 +24,12 @@ type stockAccount struct {
 
 // clouddriverComponent holds the settings that a Clouddriver is started with.
 type clouddriverComponent struct {
-	index         int
-	name          string
-	dir, log      string
-	port          int
+	index    int
+	name     string
+	dir, log string
+	port     int
+	// closedPort is a reserved port on which nothing listens. It is the address of the services that do not run.
+	closedPort    int
 	database      *testdb.Config
 	stockAccounts []stockAccount
 	// fiat and front50 are nil unless authorization is enabled.
@@ -109,8 +111,8 @@ func (c *clouddriverComponent) config() map[string]any {
 		"redis": map[string]any{"enabled": false, "cache": disabled, "scheduler": disabled, "taskRepository": disabled},
 		// Clouddriver does not start without these addresses, even if neither service exists.
 		"services": map[string]any{
-			"fiat":    map[string]any{"baseUrl": "http://fiat.invalid"},
-			"front50": map[string]any{"baseUrl": "http://front50.invalid"},
+			"fiat":    map[string]any{"baseUrl": "http://" + loopback(c.closedPort)},
+			"front50": map[string]any{"baseUrl": "http://" + loopback(c.closedPort)},
 		},
 	}
 	if c.fiat != nil {

@@ -174,7 +174,7 @@ func newLauncher(options Options) (*launcher, error) {
 		u.env.CacheRedis = loopback(u.cacheRedisPort)
 	}
 	for n := range options.Clouddrivers {
-		port, err := freePort()
+		ports, err := freePorts(2)
 		if err != nil {
 			return nil, err
 		}
@@ -184,7 +184,8 @@ func newLauncher(options Options) (*launcher, error) {
 			name:          name,
 			dir:           u.file(name),
 			log:           u.logPath(name),
-			port:          port,
+			port:          ports[0],
+			closedPort:    ports[1],
 			database:      u.database,
 			redisPort:     u.cacheRedisPort,
 			javaArguments: options.JavaArgs,

@@ -30,6 +30,7 @@ import (
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/testing/gittest"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 // released names the artifacts of a tagged commit.
@@ -235,8 +236,6 @@ func checkInterrupt(t *testing.T, c *checkout) {
 
 func TestRelease_RejectsBadInputBeforeBuilding(t *testing.T) {
 	c, working := newCheckout(t), "REGISTRY="+startRegistry(t)
-	closed := httptest.NewServer(http.NotFoundHandler())
-	closed.Close()
 	readOnly := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
 			w.WriteHeader(http.StatusForbidden)
@@ -245,7 +244,7 @@ func TestRelease_RejectsBadInputBeforeBuilding(t *testing.T) {
 	for want, args := range map[string][]string{
 		"REGISTRY is not set":      {"push"},
 		"omit the scheme":          {"push", "REGISTRY=http://" + readOnly},
-		"cannot reach registry":    {"push", "REGISTRY=" + closed.Listener.Addr().String()},
+		"cannot reach registry":    {"push", "REGISTRY=" + unreachable.Address(t)},
 		"docker login " + readOnly: {"push", "REGISTRY=" + readOnly},
 		"cannot read COSIGN_KEY":   {"push", working, "COSIGN_KEY=missing.key"},
 		"selects no images":        {"push", working, "PLATFORMS=darwin/arm64"},

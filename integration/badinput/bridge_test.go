@@ -13,6 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -20,8 +21,9 @@ import (
 func TestBridge_RejectsInvalidConfig(t *testing.T) {
 	bridge := testenv.Program(t, testenv.BridgeProgram)
 	dir := t.TempDir()
+	database := unreachable.Address(t)
 	base := fmt.Sprintf(
-		"keyFile: %s/key\ndatabase: {dsn: \"u:p@tcp(127.0.0.1:1)/clouddriver\"}\nagents: {address: \"127.0.0.1:0\"}\nplugin: {address: \"127.0.0.1:0\", secretFile: %s/secret}\nadmin: {address: \"127.0.0.1:0\", tokenFile: %s/token}\nmetrics: {address: \"127.0.0.1:0\"}\n", dir, dir, dir)
+		"keyFile: %s/key\ndatabase: {dsn: \"u:p@tcp("+database+")/clouddriver\"}\nagents: {address: \"127.0.0.1:0\"}\nplugin: {address: \"127.0.0.1:0\", secretFile: %s/secret}\nadmin: {address: \"127.0.0.1:0\", tokenFile: %s/token}\nmetrics: {address: \"127.0.0.1:0\"}\n", dir, dir, dir)
 	t.Run("missing key file", func(t *testing.T) {
 		expectContains(t, runExpectingFailure(t, bridge, "--config", writeConfig(t, base)), "keyFile", dir+"/key",
 			"fairlead-bridge key create")
@@ -107,7 +109,7 @@ func TestBridge_RejectsInvalidConfig(t *testing.T) {
 		expectContains(t, text, "operations.agentWaitTimeout", "-3s")
 	})
 	t.Run("database that is down", func(t *testing.T) {
-		runUntilOutput(t, []string{"127.0.0.1:1/clouddriver", "connection refused"}, bridge, "--config",
+		runUntilOutput(t, []string{database + "/clouddriver", "connection refused"}, bridge, "--config",
 			writeConfig(t, base))
 	})
 }

@@ -203,8 +203,9 @@ func clouddriverBaseConfig(password string, jakarta bool) map[string]any {
 			"connectionPools": map[string]any{"default": primary, "tasks": pool}, "migration": pool,
 		},
 		"redis": map[string]any{"enabled": false, "cache": off, "scheduler": off, "taskRepository": off},
-		"services": map[string]any{"fiat": map[string]any{"baseUrl": "http://fiat.invalid"},
-			"front50": map[string]any{"baseUrl": "http://front50.invalid"}},
+		// Neither service runs. The addresses are in the pod's own network.
+		"services": map[string]any{"fiat": map[string]any{"baseUrl": "http://127.0.0.1:7003"},
+			"front50": map[string]any{"baseUrl": "http://127.0.0.1:8080"}},
 		"spinnaker": map[string]any{"extensibility": map[string]any{"enable-default-repositories": false}},
 	}
 }

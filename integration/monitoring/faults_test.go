@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -70,7 +71,7 @@ func (s *fixture) transientFaults() []fault {
 			repair: func(context.Context) { s.setUnauthorizedAccount(false) }},
 		{description: "an account's kubeconfig names an API server that does not answer", alert: "FairleadAccountsUnwell",
 			otherAlerts: []string{"FairleadAgentWatchesDown"},
-			inject:      func(context.Context) { s.setAPIServer("https://127.0.0.1:1") },
+			inject:      func(context.Context) { s.setAPIServer("https://" + unreachable.Address(s.t)) },
 			repair:      func(context.Context) { s.setAPIServer("") }},
 		{description: "somebody connects with a revoked token (the test plays the agent)", alert: "FairleadAgentsRefused",
 			inject: s.connectWithRevokedToken},

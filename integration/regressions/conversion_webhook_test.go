@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 // collectorCRD stores v1alpha1 and prefers v1beta1, so every list needs a conversion.
@@ -34,7 +34,7 @@ func TestConversionWebhook_FailureAffectsOnlyItsKind(t *testing.T) {
 	f.awaitRows(table, "%", 1)
 
 	setConversion(fmt.Sprintf(`{"strategy":"Webhook","webhook":{"conversionReviewVersions":["v1"],
-"clientConfig":{"url":"https://127.0.0.1:%d/convert"}}}`, testenv.FreePort(t)))
+"clientConfig":{"url":"https://%s/convert"}}}`, unreachable.Address(t)))
 	const problem = `cannot cache Collector\.example\.com: the conversion webhook fails`
 	wrongClaim := regexp.MustCompile(`is not responding|firewall|KINDS LIVE.*Collector`)
 	expectProblem := func() {

@@ -21,13 +21,15 @@ func newNodes(now time.Time) (nodes []*corev1.Node) {
 			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{
 				corev1.LabelHostname: name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: "amd64",
 			}},
-			Status: nodeStatus(name, i, now),
+			Status: nodeStatus(now),
 		})
 	}
 	return nodes
 }
 
-func nodeStatus(name string, number int, now time.Time) corev1.NodeStatus {
+// nodeStatus returns the status of a simulated node. The node has no address, because no kubelet listens for it: for a
+// pod's logs, the API server would resolve the host name, or connect to port 10250 of the IP address.
+func nodeStatus(now time.Time) corev1.NodeStatus {
 	capacity := corev1.ResourceList{
 		corev1.ResourceCPU: resource.MustParse("32"), corev1.ResourceMemory: resource.MustParse("128Gi"),
 		corev1.ResourceEphemeralStorage: resource.MustParse("500Gi"), corev1.ResourcePods: resource.MustParse("10000"),
@@ -35,10 +37,6 @@ func nodeStatus(name string, number int, now time.Time) corev1.NodeStatus {
 	at := metav1.NewTime(now)
 	status := corev1.NodeStatus{
 		Capacity: capacity, Allocatable: capacity,
-		Addresses: []corev1.NodeAddress{
-			{Type: corev1.NodeInternalIP, Address: fmt.Sprintf("10.0.0.%d", 10+number)},
-			{Type: corev1.NodeHostName, Address: name},
-		},
 		NodeInfo: corev1.NodeSystemInfo{
 			OperatingSystem:         "linux",
 			Architecture:            "amd64",
@@ -67,6 +65,7 @@ func nodeStatus(name string, number int, now time.Time) corev1.NodeStatus {
 	return status
 }
 
+// nodeAddress returns the host IP of the pods on a node, or a placeholder if the node has no address.
 func nodeAddress(nodes []*corev1.Node, name string) string {
 	for _, node := range nodes {
 		for _, a := range node.Status.Addresses {
@@ -75,7 +74,7 @@ func nodeAddress(nodes []*corev1.Node, name string) string {
 			}
 		}
 	}
-	return "10.0.0.10" // The node is unknown.
+	return "10.0.0.10"
 }
 
 // fitsNode reports whether the node selector and required affinity of pod allow it to run on node. It ignores resources

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
@@ -107,7 +108,7 @@ func TestProxy_BalancesAcrossReachableTargets(t *testing.T) {
 	if p.Accepted() != 4 || len(p.OpenConnections()) != 2 {
 		t.Errorf("%d accepted, open %v", p.Accepted(), p.OpenConnections())
 	}
-	p.SetTargets("127.0.0.1:1", startEchoServer(t, "c"))
+	p.SetTargets(unreachable.Address(t), startEchoServer(t, "c"))
 	for range 2 {
 		if name, err := dial(t, p).read(1, testTimeout); name != "c" {
 			t.Errorf("%q, %v", name, err)

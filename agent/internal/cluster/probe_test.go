@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -26,14 +27,12 @@ func TestProbe_ReturnsReasonCode(t *testing.T) {
 		return s
 	}
 	unauthorized, forbidden := startFake(http.StatusUnauthorized), startFake(http.StatusForbidden)
-	stopped := startFake(http.StatusOK)
-	stopped.Close()
 	insecure := rest.TLSClientConfig{Insecure: true}
 	for want, restConfig := range map[reasoncode.Code]*rest.Config{
 		reasoncode.Unauthorized: {Host: unauthorized.URL, TLSClientConfig: insecure},
 		reasoncode.Forbidden:    {Host: forbidden.URL, TLSClientConfig: insecure},
 		reasoncode.TLSFailed:    {Host: forbidden.URL},
-		reasoncode.Unreachable:  {Host: stopped.URL + "/401/credentials"},
+		reasoncode.Unreachable:  {Host: "https://" + unreachable.Address(t) + "/401/credentials"},
 		reasoncode.CredentialsUnavailable: {Host: forbidden.URL, TLSClientConfig: insecure,
 			ExecProvider: &clientcmdapi.ExecConfig{Command: "false", APIVersion: "client.authentication.k8s.io/v1",
 				InteractiveMode: clientcmdapi.NeverExecInteractiveMode}},

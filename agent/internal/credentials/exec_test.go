@@ -16,6 +16,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/fairlead/fairlead/agent/internal/cloud"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 // These tests check which token the API server receives. The providers are fakes on loopback, and each test overrides
@@ -24,15 +25,16 @@ import (
 // policyWithEnv sets the agent's process environment and returns a Policy that uses it.
 func policyWithEnv(t *testing.T, variables map[string]string) Policy {
 	t.Helper()
+	closed := unreachable.Address(t)
 	for name, value := range map[string]string{
 		"AWS_CONFIG_FILE": "/nonexistent", "AWS_SHARED_CREDENTIALS_FILE": "/nonexistent",
 		"AWS_EC2_METADATA_DISABLED": "true",
-		"AWS_ENDPOINT_URL":          "http://127.0.0.1:1", "AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "",
+		"AWS_ENDPOINT_URL":          "http://" + closed, "AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "",
 		"AWS_SESSION_TOKEN": "",
 		"AWS_REGION":        "", "AWS_DEFAULT_REGION": "", "AWS_PROFILE": "", "AWS_ROLE_ARN": "",
 		"AWS_WEB_IDENTITY_TOKEN_FILE": "",
-		"GCE_METADATA_HOST":           "127.0.0.1:1", "GOOGLE_APPLICATION_CREDENTIALS": "", "HOME": t.TempDir(),
-		"AZURE_AUTHORITY_HOST": "http://127.0.0.1:1", "AZURE_POD_IDENTITY_AUTHORITY_HOST": "http://127.0.0.1:1",
+		"GCE_METADATA_HOST":           closed, "GOOGLE_APPLICATION_CREDENTIALS": "", "HOME": t.TempDir(),
+		"AZURE_AUTHORITY_HOST": "http://" + closed, "AZURE_POD_IDENTITY_AUTHORITY_HOST": "http://" + closed,
 	} {
 		t.Setenv(name, value)
 	}

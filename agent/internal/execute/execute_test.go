@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"k8s.io/client-go/tools/clientcmd"
@@ -36,7 +37,7 @@ func (env *testEnv) withKubeconfig(name string, configure func(*api.Config)) *te
 	if err := clientcmd.WriteToFile(*c, file); err != nil {
 		env.t.Fatal(err)
 	}
-	other, err := cluster.New(config.Account{Name: name, KubeconfigFile: file}, cluster.Options{})
+	other, err := cluster.New(config.Account{Name: name, KubeconfigFile: file}, cluster.Options{NoProxy: true})
 	if err != nil {
 		env.t.Fatal(err)
 	}
@@ -48,6 +49,12 @@ func (env *testEnv) withKubeconfig(name string, configure func(*api.Config)) *te
 	v.cluster = other
 	v.executor = New(other, Options{SchemaCache: sharedSchemas})
 	return &v
+}
+
+// withServer returns an environment whose API server is at another HOST:PORT.
+func (env *testEnv) withServer(name, address string) *testEnv {
+	env.t.Helper()
+	return env.withKubeconfig(name, func(c *api.Config) { onlyCluster(c).Server = "https://" + address })
 }
 
 func onlyUser(c *api.Config) *api.AuthInfo {
@@ -71,11 +78,11 @@ func TestErrors_MatchKubectl(t *testing.T) {
 	unauthorized := env.withKubeconfig("stranger", func(c *api.Config) {
 		*onlyUser(c) = api.AuthInfo{Token: "wrong"}
 	})
-	unreachable := env.withKubeconfig("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
+	refused := env.withServer("absent", unreachable.Address(t))
 	untrusted := env.withKubeconfig("untrusted", func(c *api.Config) {
 		onlyCluster(c).CertificateAuthorityData, onlyCluster(c).CertificateAuthority = nil, ""
 	})
-	unresolvable := env.withKubeconfig("lost", func(c *api.Config) { onlyCluster(c).Server = "https://no-such-host.invalid:6443" })
+	unresolvable := env.withServer("lost", unreachable.Host+":6443")
 	all := []step{
 		get("cm", "x"), list("cm,pod", "", ""), del("cm", "cm", ""), del("cm", "", "a=b"),
 		apply(configMap), apply(configMap, "--server-side=true"), create(configMap, ""), replace(configMap),
@@ -87,7 +94,7 @@ func TestErrors_MatchKubectl(t *testing.T) {
 	for _, s := range all {
 		forbidden.compare("nobody "+strings.Join(s.arguments, " "), s)
 	}
-	for name, v := range map[string]*testEnv{"stranger": unauthorized, "absent": unreachable, "untrusted": untrusted,
+	for name, v := range map[string]*testEnv{"stranger": unauthorized, "absent": refused, "untrusted": untrusted,
 		"lost": unresolvable} {
 		// kubectl logs each discovery attempt, and the last line is its error. For manifests, it reports a failed
 		// schema download instead. The executor always returns the error that kubectl prints for a get.
@@ -138,7 +145,8 @@ func (reporter watchReporter) RoundTrip(r *http.Request) (*http.Response, error)
 func TestRun_ReturnsStructuredFailures(t *testing.T) {
 	t.Parallel()
 	env := newTestEnv(t)
-	unreachable := env.withKubeconfig("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
+	address := unreachable.Address(t)
+	refused := env.withServer("absent", address)
 	for _, c := range []struct {
 		world *testEnv
 		op    *linkv1.Operation
@@ -149,7 +157,8 @@ func TestRun_ReturnsStructuredFailures(t *testing.T) {
 		{env, apply("").op(env.agentNS), `CAUSE_CLIENT  0 no objects passed to apply`},
 		{env, apply(deployment("bad", "", 0, "")).op(env.agentNS),
 			`CAUSE_SERVER Invalid 422 The Deployment "bad" is invalid: spec.template.spec.containers[0].image: Required value`},
-		{unreachable, get("cm", "x").op(env.agentNS), `CAUSE_UNREACHABLE  0 dial tcp localhost:1: connect: connection refused`},
+		{refused, get("cm", "x").op(env.agentNS),
+			"CAUSE_UNREACHABLE  0 dial tcp " + address + ": connect: connection refused"},
 		{env, &linkv1.Operation{},
 			`CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},
 		{env, nil, `CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},

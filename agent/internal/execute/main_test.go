@@ -113,7 +113,8 @@ func (env *testEnv) runKubectl(program, namespace, stdin string, arguments ...st
 	defer cancel()
 	command := exec.CommandContext(ctx, program, append(all, arguments...)...)
 	// Garbage collection and more threads only cost a short-lived process time.
-	command.Env = append(os.Environ(), "HOME="+env.cacheDir, "GOGC=off", "GOMEMLIMIT=256MiB", "GOMAXPROCS=1")
+	command.Env = append(os.Environ(), "HOME="+env.cacheDir, "GOGC=off", "GOMEMLIMIT=256MiB", "GOMAXPROCS=1",
+		"NO_PROXY=*")
 	command.Stdin = strings.NewReader(stdin)
 	var stdout, stderr bytes.Buffer
 	command.Stdout, command.Stderr = &stdout, &stderr

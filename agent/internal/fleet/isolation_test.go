@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv/fakekube"
@@ -82,7 +83,7 @@ func startFaultyServers(t *testing.T) map[string]string {
 	}
 	t.Cleanup(func() { _ = hanging.Close() })
 	return map[string]string{
-		"dead-dns": "https://nowhere.invalid",
+		"dead-dns": "https://" + unreachable.Host,
 		"hanging":  "http://" + hanging.Addr().String(),
 		"redirects": serve(func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, r.URL.Path+"/x",
@@ -145,7 +146,8 @@ func (c *fleetFixture) writeConfig(overrides map[string]string) {
 	// Requests to a hanging API server outlast the test, so a healthy account that waited for one would hang too.
 	// Watch checks are disabled, because listCount would count their periodic lists as restarted watches.
 	c.writeFile("armory-agent.yml",
-		"timeoutSeconds: 3600\nkubernetes: {watchCheckSeconds: 0, accounts: ["+strings.Join(entries, ", ")+"]}")
+		"timeoutSeconds: 3600\nkubernetes: {noProxy: true, watchCheckSeconds: 0, accounts: ["+
+			strings.Join(entries, ", ")+"]}")
 }
 
 // startWatches watches the named accounts' clusters until the test ends.

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
@@ -194,8 +195,8 @@ func TestVaultKubeconfig_ReloadsVaultAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.writeFile("armory-agent.yml", strings.Replace(string(content), "http://127.0.0.1", "http://nowhere.invalid:1/",
-		1))
+	wrongURL := "http://" + unreachable.Address(t) + "/"
+	v.writeFile("armory-agent.yml", strings.Replace(string(content), "http://127.0.0.1", wrongURL, 1))
 	r := v.start()
 	v.eventually("the problem is reported", func() bool {
 		return strings.Contains(v.fleet.statuses()[0].problem, "log in to Vault")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/testing/fakeproxy"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -138,10 +139,9 @@ func TestDial_ExplainsProxyFailure(t *testing.T) {
 		}).expectProblem("does not accept TLS", "outbound proxy")
 	})
 	t.Run("unreachable", func(t *testing.T) {
-		stopped := httptest.NewServer(nil)
-		stopped.Close()
-		setProxy(t, stopped.URL)
-		startAgent(t, "LOCALHOST:9091", useProxy).expectProblem("the proxy "+stopped.URL, "is unreachable", "NO_PROXY")
+		stopped := "http://" + unreachable.Address(t)
+		setProxy(t, stopped)
+		startAgent(t, "LOCALHOST:9091", useProxy).expectProblem("the proxy "+stopped, "is unreachable", "NO_PROXY")
 	})
 }
 

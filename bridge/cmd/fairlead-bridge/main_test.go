@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 func TestMain(m *testing.M) {
@@ -68,7 +70,8 @@ func TestCommands_CheckConfigAndCreateKeys(t *testing.T) {
 func TestCommands_WarnAboutMisspelledVariables(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "") // The test itself may run in a pod.
 	for name, value := range map[string]string{
-		"FAIRLEAD_KEY_FILE": filepath.Join(t.TempDir(), "absent"), "FAIRLEAD_DATABASE_DSN": "u@tcp(127.0.0.1:1)/d",
+		"FAIRLEAD_KEY_FILE":           filepath.Join(t.TempDir(), "absent"),
+		"FAIRLEAD_DATABASE_DSN":       "u@tcp(" + unreachable.Address(t) + ")/d",
 		"FAIRLEAD_PLUGIN_SECRET_FILE": filepath.Join(t.TempDir(), "secret"),
 		"FAIRLEAD_ADMIN_TOKEN_FILE":   filepath.Join(t.TempDir(), "token"),
 

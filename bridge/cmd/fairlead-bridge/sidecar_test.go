@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	"github.com/fairlead/fairlead/testenv/ports"
 )
 
@@ -167,7 +168,7 @@ func TestSidecar_ReportsFailureUntilItIsFixed(t *testing.T) {
 }
 
 func TestBridge_ExitsOnInvalidConfigurationUnlessSidecar(t *testing.T) {
-	p := newSidecarPod(t, "u@tcp(127.0.0.1:1)/d")
+	p := newSidecarPod(t, "u@tcp("+unreachable.Address(t)+")/d")
 	p.write("bridge.yml", "keyFiles: x")
 	ctx := must.Context(t, time.Minute)
 	check := p.command(ctx)

@@ -30,6 +30,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -123,14 +124,15 @@ func profileFlags(t *testing.T, overrides string) string {
 func TestDoctor_DiagnosesOffline(t *testing.T) {
 	t.Parallel()
 	server := storetest.StartMySQL(t)
+	closed := unreachable.Address(t)
 	var transcripts transcripts
 	for _, c := range []doctorCase{
 		{"unknown key", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, d.DSN, "cash: {}")
 		}, "configuration", "cash: unknown setting; did you mean cache?", "fairlead-bridge config keys"},
 		{"database is down", func(t *testing.T, d *storetest.DB) string {
-			return bridgeConfigFlag(t, modifyDSN(t, d.DSN, func(c *mysql.Config) { c.Addr = "127.0.0.1:1" }))
-		}, "database-reachable", "the database 127.0.0.1:1/", "network policy"},
+			return bridgeConfigFlag(t, modifyDSN(t, d.DSN, func(c *mysql.Config) { c.Addr = closed }))
+		}, "database-reachable", "the database " + closed + "/", "network policy"},
 		{"wrong password", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, modifyDSN(t, limitedUserDSN(t, d, "ALL"), func(c *mysql.Config) {
 				c.Passwd = "wrong"
@@ -342,8 +344,9 @@ func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 		return !strings.Contains(out, "agents-reach")
 	})
 	expectDoctor("", 0, "plugin-loaded", "has not connected yet", "Fairlead.Bridge.enabled", "wait for the agent")
-	expectDoctor("--agent-address 127.0.0.1:1", cmdutil.ExitCheckFailed, "agents-reach",
-		"the agent endpoint 127.0.0.1:1 is unreachable from this host", "publishNotReadyAddresses")
+	closed := unreachable.Address(t)
+	expectDoctor("--agent-address "+closed, cmdutil.ExitCheckFailed, "agents-reach",
+		"the agent endpoint "+closed+" is unreachable from this host", "publishNotReadyAddresses")
 	expectDoctor("--agent-address "+c.Admin.Address, cmdutil.ExitCheckFailed, "did not complete a TLS handshake as a bridge",
 		"not the admin or metrics port")
 	other := httptest.NewUnstartedServer(http.NotFoundHandler())
@@ -488,17 +491,18 @@ func TestDoctor_ListsUnhealthyAccounts(t *testing.T) {
 
 func TestDoctor_DialsLocallyOnlyWithAgentsAddress(t *testing.T) {
 	t.Parallel()
+	closed := unreachable.Address(t)
 	// The advertised address is usually internal to the cluster, but the CLI runs outside it.
 	_, handler := adminv1connect.NewAdminServiceHandler(
 		&fakeDiagnoseServer{plugin: doctor.PluginStatus{Connected: true},
-			agentsAddress: "127.0.0.1:1"})
+			agentsAddress: closed})
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	command := "doctor --bridge " + server.URL + " --token-file " + writeTempFile(t, "token", "fla_x")
 	if out, code := runCLI(t, command); code != 0 {
 		t.Errorf("exit code %d, but the bridge reported no error:\n%s", code, out)
 	}
-	if out, code := runCLI(t, command+" --agent-address 127.0.0.1:1"); code != cmdutil.ExitCheckFailed ||
+	if out, code := runCLI(t, command+" --agent-address "+closed); code != cmdutil.ExitCheckFailed ||
 		!strings.Contains(out, "agents-reach") {
 		t.Errorf("%d\n%s", code, out)
 	}

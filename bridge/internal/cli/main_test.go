@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
-	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 func TestMain(m *testing.M) {
@@ -58,10 +57,10 @@ func executeCLI(t *testing.T, args ...string) (stdout, stderr string, err error)
 	return out.String(), errOut.String(), err
 }
 
-// stoppedServerURL returns a URL that refuses connections. Its port is reserved, so no other test listens on it.
+// stoppedServerURL returns a URL that refuses connections.
 func stoppedServerURL(t *testing.T) string {
 	t.Helper()
-	return fmt.Sprintf("http://127.0.0.1:%d", testenv.FreePort(t))
+	return "http://" + unreachable.Address(t)
 }
 
 func TestCLI_ManagesRealBridge(t *testing.T) {

@@ -48,7 +48,7 @@ func TestReceipt_ExportAndVerify(t *testing.T) {
 		want string
 	}{
 		{"verify " + good, 0, " signatures are valid (key "},
-		{"verify --bridge http://127.0.0.1:1 --key " + key + " " + good, 0, " signatures are valid"},
+		{"verify --bridge " + stoppedServerURL(t) + " --key " + key + " " + good, 0, " signatures are valid"},
 		{"verify " + bad, 1, " was modified after it was signed\n"},
 		{"verify -o json " + bad, 1, `"reason":`},
 		{"verify --key " + good + " " + good, cmdutil.ExitUsage, "no PEM-encoded public key found"},

@@ -28,7 +28,7 @@ var normalizers = []struct {
 		return strings.Replace(filepath.Base(path), "bridge.yml", "fairlead-bridge.yml", 1)
 	}},
 	{regexp.MustCompile(`127\.0\.0\.1:\d+/\w+`), func(string) string { return "mysql:3306/clouddriver" }},
-	{regexp.MustCompile(`dial tcp 127\.0\.0\.1:1\b`), func(string) string { return "dial tcp 10.0.0.7" }},
+	{regexp.MustCompile(`dial tcp 127\.0\.0\.1:\d+`), func(string) string { return "dial tcp 10.0.0.7" }},
 	{regexp.MustCompile(`127\.0\.0\.1:\d+`), func(string) string { return "bridges.example.com:9091" }},
 	{regexp.MustCompile(`'?\bu[a-z2-7]{10}\b'?`), func(user string) string {
 		if user == "unreachable" { // This word looks like a generated database user.

@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/uninstallcmd"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
@@ -95,8 +96,9 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 		t.Errorf("tables %v are left", left)
 	}
 
-	setEnv(t, "FAIRLEAD_DATABASE_DSN", "nobody:hunter2@tcp(127.0.0.1:1)/clouddriver")
-	run("uninstall --check", 1, "127.0.0.1:1")
+	closed := unreachable.Address(t)
+	setEnv(t, "FAIRLEAD_DATABASE_DSN", "nobody:hunter2@tcp("+closed+")/clouddriver")
+	run("uninstall --check", 1, closed)
 	setEnv(t, "FAIRLEAD_DATABASE_DSN", "")
 	run("uninstall --check", 1, "database.dsn: required setting is missing", "FAIRLEAD_DATABASE_DSN")
 }

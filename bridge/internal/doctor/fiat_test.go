@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -24,8 +25,7 @@ func TestFiat_ContactsFiat(t *testing.T) {
 		}
 	}))
 	defer fake.Close()
-	closed := httptest.NewServer(nil)
-	closed.Close()
+	closed := "http://" + unreachable.Address(t)
 	for name, c := range map[string]struct {
 		url     string
 		enabled *bool
@@ -33,13 +33,13 @@ func TestFiat_ContactsFiat(t *testing.T) {
 		text    string
 	}{
 		"reachable":              {fake.URL + "/", new(true), OK, ""},
-		"closed port":            {closed.URL, new(true), Warning, "connection refused"},
-		"closed port, no plugin": {closed.URL, nil, Warning, "connection refused"},
-		"password":               {strings.Replace(closed.URL, "//", "//u:hunter2@", 1), nil, Warning, "refused"},
+		"closed port":            {closed, new(true), Warning, "connection refused"},
+		"closed port, no plugin": {closed, nil, Warning, "connection refused"},
+		"password":               {strings.Replace(closed, "//", "//u:hunter2@", 1), nil, Warning, "refused"},
 		"another service":        {fake.URL + "/gate", new(true), Warning, "404"},
 		"web page":               {fake.URL + "/deck", new(true), Warning, "not from Fiat"},
 		"no URL":                 {"", new(true), Warning, "does not notify Fiat"},
-		"Fiat is disabled":       {closed.URL, new(false), Skipped, "does not use Fiat"},
+		"Fiat is disabled":       {closed, new(false), Skipped, "does not use Fiat"},
 	} {
 		cfg := &config.Config{}
 		cfg.Fiat.URL = c.url

@@ -51,7 +51,7 @@ func TestOIDC_UnavailableIssuerDoesNotBlockOtherRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	token := i.token("fairlead", time.Hour, nil)
-	i.server.Close()
+	i.isDown.Store(true)
 	discovered := identity.TokenRule{Issuer: i.server.URL, Audience: "fairlead", Values: []string{"*"},
 		Accounts: []string{"a"}}
 	static := discovered

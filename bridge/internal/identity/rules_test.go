@@ -165,6 +165,8 @@ type fakeIssuer struct {
 	keys       atomic.Pointer[jose.JSONWebKeySet]
 	signer     jose.Signer
 	keyFetches atomic.Int64
+	// isDown makes the issuer close each connection without a response.
+	isDown atomic.Bool
 }
 
 func newFakeIssuer(t *testing.T) *fakeIssuer {
@@ -179,7 +181,12 @@ func newFakeIssuer(t *testing.T) *fakeIssuer {
 		i.keyFetches.Add(1)
 		_ = json.NewEncoder(w).Encode(i.keys.Load())
 	})
-	i.server = httptest.NewServer(mux)
+	i.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if i.isDown.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		mux.ServeHTTP(w, r)
+	}))
 	t.Cleanup(i.server.Close)
 	i.rotateKey("first")
 	return i
@@ -302,7 +309,7 @@ func TestOIDC_GrantsPermissionsOfMatchingRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	token := i.token("fairlead", time.Hour, nil)
-	i.server.Close()
+	i.isDown.Store(true)
 	if _, err := unreachable.Identify(ctx, token); !errors.Is(err, identity.ErrUnavailable) {
 		t.Errorf("without its issuer: %v", err)
 	}

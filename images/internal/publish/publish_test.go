@@ -25,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/images/internal/image"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 // fakeRegistry is an in-memory registry on loopback that records what it stores.
@@ -170,9 +171,7 @@ func TestCheck_ExplainsUntrustedCertificate(t *testing.T) {
 }
 
 func TestCheck_ExplainsUnreachableRegistry(t *testing.T) {
-	server := httptest.NewServer(http.NotFoundHandler())
-	server.Close()
-	host := server.Listener.Addr().String()
+	host := unreachable.Address(t)
 	wantError(t, newClient(t, host, Options{}).Check(t.Context(), "abc"), "cannot reach registry "+host, "refused")
 }
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -100,8 +101,13 @@ func (p *fixture) measureColdStarts(ctx context.Context) error {
 
 	// Replace the last accounts with ones whose clusters were never reached. Disconnect some others by removing them
 	// from the agent configuration while the agent is stopped.
+	closed, socket, err := unreachable.Reserve()
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
 	unreached, err := clientcmd.Write(api.Config{
-		Clusters:       map[string]*api.Cluster{"c": {Server: "https://127.0.0.1:1"}},
+		Clusters:       map[string]*api.Cluster{"c": {Server: "https://" + closed}},
 		AuthInfos:      map[string]*api.AuthInfo{"u": {Token: "t"}},
 		Contexts:       map[string]*api.Context{"c": {Cluster: "c", AuthInfo: "u"}},
 		CurrentContext: "c",

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 // newTinyRepository creates a repository with two programs.
@@ -147,7 +149,7 @@ func TestPrograms_ExplainsEnvironmentErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A closed local port simulates an unavailable network.
-	t.Setenv("GOPROXY", "http://127.0.0.1:1")
+	t.Setenv("GOPROXY", "http://"+unreachable.Address(t))
 	t.Setenv("GONOSUMDB", "*")
 	t.Setenv("GOMODCACHE", t.TempDir())
 	if _, err := cache.Programs(t.Context(), programs...); err == nil ||

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -102,7 +103,7 @@ func (f *fixture) testInaccessibleCluster(t *testing.T) {
 
 	for name, flags := range map[string][]string{
 		"rejected":    {"--kubeconfig=" + file},
-		"unreachable": {"--kubeconfig=" + file, fmt.Sprint("--server=https://127.0.0.1:", testenv.FreePort(t))},
+		"unreachable": {"--kubeconfig=" + file, "--server=https://" + unreachable.Address(t)},
 	} {
 		inspector := f.inspector(t, flags...)
 		if cluster, err := inspector.Cluster(t.Context(), "prod"); err == nil || cluster.DefaultNamespace != "shop" {

@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
@@ -157,19 +158,15 @@ func TestProbe_ReportsSilentBridgeWhileItsPodExists(t *testing.T) {
 	t.Parallel()
 	ca, err := identity.LoadOrCreateAuthority(t.Context(), storetest.Migrated(t).Open(t), newKey(t))
 	must.NoError(t, err)
-	listen := func() net.Listener {
-		listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-		must.NoError(t, err)
-		t.Cleanup(func() { _ = listener.Close() })
-		return listener
-	}
-	hung := listen() // The kernel accepts connections for a stopped process.
-	exited := listen()
-	must.NoError(t, exited.Close())
+	// The kernel accepts connections for a stopped process.
+	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	must.NoError(t, err)
+	defer listener.Close()
+	hung, exited := listener.Addr().String(), unreachable.Address(t)
 	fallSilent := func(p prober) { p.bridges[0].HeartbeatAgeMillis = store.BridgeHeartbeatTimeout.Milliseconds() }
 
-	for want, listener := range map[string]net.Listener{"has stopped responding": hung, "is not running": exited} {
-		p := newProber(ca, listener.Addr().String())
+	for want, address := range map[string]string{"has stopped responding": hung, "is not running": exited} {
+		p := newProber(ca, address)
 		p.probe(t, 1)
 		fallSilent(p)
 		if got := p.probe(t, 1); len(got) != 1 || !strings.Contains(got[0].Text, want) {
@@ -181,7 +178,7 @@ func TestProbe_ReportsSilentBridgeWhileItsPodExists(t *testing.T) {
 		}
 	}
 
-	p := newProber(ca, exited.Addr().String())
+	p := newProber(ca, exited)
 	fallSilent(p)
 	if got := p.probe(t, 1); got != nil {
 		t.Errorf("a bridge that died before this one started: %v", got)
