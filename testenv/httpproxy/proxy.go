@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -21,6 +22,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/connrotation"
 )
 
 // Hooks customize a Proxy. Each hook is optional, and is called concurrently.
@@ -38,6 +40,9 @@ type Proxy struct {
 
 	hooks  Hooks
 	server *httptest.Server
+	// dialer tracks the connections to API servers. Closing only the idle ones would leak a connection whose last
+	// HTTP/2 stream is still being canceled.
+	dialer *connrotation.Dialer
 
 	mu         sync.Mutex
 	transport  http.RoundTripper
@@ -49,6 +54,7 @@ type Proxy struct {
 func Start(t testing.TB, hooks Hooks, targets ...string) *Proxy {
 	t.Helper()
 	p := &Proxy{hooks: hooks, targets: targets, transport: &http.Transport{MaxIdleConnsPerHost: 100}}
+	p.dialer = connrotation.NewDialer(new(net.Dialer).DialContext)
 	p.server = httptest.NewServer(http.HandlerFunc(p.serve))
 	p.URL = p.server.URL
 	t.Cleanup(func() {
@@ -56,6 +62,7 @@ func Start(t testing.TB, hooks Hooks, targets ...string) *Proxy {
 		p.CloseConnections()
 		p.server.Close()
 		utilnet.CloseIdleConnectionsFor(p.transport)
+		p.dialer.CloseAll()
 	})
 	return p
 }
@@ -69,6 +76,8 @@ func (p *Proxy) SetTargets(targets ...string) {
 
 // SetAPIServer forwards new requests to a Kubernetes API server, with the credentials of config.
 func (p *Proxy) SetAPIServer(config *rest.Config) error {
+	config = rest.CopyConfig(config)
+	config.Dial = p.dialer.DialContext
 	transport, err := rest.TransportFor(config)
 	if err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -20,9 +19,7 @@ import (
 func TestGet_ReturnsResultOfDeletedJob(t *testing.T) {
 	t.Parallel()
 	env := newTestEnv(t)
-	restConfig, err := clientcmd.BuildConfigFromFlags("", env.kubeconfig)
-	must.NoError(t, err)
-	batch := kubernetes.NewForConfigOrDie(restConfig).BatchV1()
+	batch := kubernetes.NewForConfigOrDie(loadAdminConfig(t, env.kubeconfig)).BatchV1()
 	defer utilnet.CloseIdleConnectionsFor(batch.RESTClient().(*rest.RESTClient).Client.Transport)
 	jobs := batch.Jobs(env.agentNS)
 	const complete = `"succeeded":1,"completionTime":"2026-01-01T00:00:01Z",
