@@ -26,52 +26,50 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/parallel"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func TestBridge_WithRealDatabase(t *testing.T) {
-	t.Parallel()
-	server := storetest.Start(t)
-	t.Run("starts, serves and stops", func(t *testing.T) { testLifecycle(t, server) })
-	t.Run("waits for the database and stays ready during an outage",
-		func(t *testing.T) { testDatabaseOutage(t, server) })
-	t.Run("stops on a port conflict, except for metrics", func(t *testing.T) { testPortConflicts(t, server) })
-	t.Run("sends the resource size limit to agents", func(t *testing.T) {
-		c := bridgetest.NewConfig(t, server.NewDatabase(t).DSN)
-		c.Cache.MaximumBodyBytes = 3 << 20
-		b := bridgetest.Run(t, c)
-		b.WaitForReady()
-		welcome := b.ConnectAgent(bridgetest.NewHello("agent")).WaitForFrame("welcome",
-			func(f *linkv1.SessionDown) bool {
-				return f.GetWelcome() != nil
-			}).GetWelcome()
-		if welcome.GetMaximumBodyBytes() != 3<<20 {
-			t.Errorf("%v", welcome)
-		}
-	})
-	t.Run("an agent may declare more than 6 MiB of accounts", func(t *testing.T) {
-		b := bridgetest.Run(t, bridgetest.NewConfig(t, server.NewDatabase(t).DSN))
-		b.WaitForReady()
-		hello := bridgetest.NewHello("agent")
-		for i := range 20 {
-			hello.Accounts = append(hello.Accounts,
-				&linkv1.Account{Name: fmt.Sprintf("a%d", i),
-					RequiredGroupMembership: []string{strings.Repeat("g", 350_000)}})
-		}
-		b.ConnectAgent(hello).WaitForFrame("a verdict", func(f *linkv1.SessionDown) bool {
-			return f.GetVerdict().GetAccepted()
-		})
-	})
-	t.Run("rejects the wrong key file", func(t *testing.T) { testWrongKeyFile(t, server) })
+func TestMain(m *testing.M) {
+	parallel.RaiseDefault()
+	goleak.VerifyTestMain(m)
 }
 
-func testLifecycle(t *testing.T, server *storetest.Server) {
-	d := server.NewDatabase(t)
+func TestBridge_SendsResourceSizeLimitToAgents(t *testing.T) {
+	t.Parallel()
+	c := bridgetest.NewConfig(t, storetest.Migrated(t).DSN)
+	c.Cache.MaximumBodyBytes = 3 << 20
+	b := bridgetest.Run(t, c)
+	b.WaitForReady()
+	welcome := b.ConnectAgent(bridgetest.NewHello("agent")).WaitForFrame("welcome", func(f *linkv1.SessionDown) bool {
+		return f.GetWelcome() != nil
+	}).GetWelcome()
+	if welcome.GetMaximumBodyBytes() != 3<<20 {
+		t.Errorf("%v", welcome)
+	}
+}
+
+func TestBridge_AcceptsMoreThan6MiBOfAccounts(t *testing.T) {
+	t.Parallel()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Migrated(t).DSN))
+	b.WaitForReady()
+	hello := bridgetest.NewHello("agent")
+	for i := range 20 {
+		hello.Accounts = append(hello.Accounts,
+			&linkv1.Account{Name: fmt.Sprintf("a%d", i),
+				RequiredGroupMembership: []string{strings.Repeat("g", 350_000)}})
+	}
+	b.ConnectAgent(hello).WaitForFrame("a verdict", func(f *linkv1.SessionDown) bool {
+		return f.GetVerdict().GetAccepted()
+	})
+}
+
+func TestBridge_StartsServesAndStops(t *testing.T) {
+	t.Parallel()
+	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	b.WaitForReady()
 	for _, path := range []string{"/livez", "/healthz", "/debug/pprof/goroutine?debug=1"} {
@@ -205,7 +203,9 @@ func checkUnknownAgentIsRejected(t *testing.T, b *bridgetest.Bridge) {
 	}
 }
 
-func testDatabaseOutage(t *testing.T, server *storetest.Server) {
+func TestBridge_WaitsForDatabaseAndStaysReadyDuringOutage(t *testing.T) {
+	t.Parallel()
+	server := storetest.Start(t)
 	d := server.NewDatabase(t)
 	d.Exec(t, "RENAME TABLE cats_v1_rel_template TO away")
 	signalDatabase := func(signal syscall.Signal) {
@@ -255,8 +255,9 @@ func testDatabaseOutage(t *testing.T, server *storetest.Server) {
 	b.WaitFor("the bridge is healthy again", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
 }
 
-func testPortConflicts(t *testing.T, server *storetest.Server) {
-	d := server.NewDatabase(t)
+func TestBridge_StopsOnPortConflictExceptForMetrics(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
 	first := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	first.WaitForReady()
 	for key, edit := range map[string]func(c *bridgetest.Bridge){
@@ -292,8 +293,9 @@ func testPortConflicts(t *testing.T, server *storetest.Server) {
 	})
 }
 
-func testWrongKeyFile(t *testing.T, server *storetest.Server) {
-	d := server.NewDatabase(t)
+func TestBridge_RejectsWrongKeyFile(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
 	bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN)).WaitForReady()
 	b, err := bridge.New(bridgetest.NewConfig(t, d.DSN), "test", slog.New(slog.DiscardHandler))
 	if err != nil {

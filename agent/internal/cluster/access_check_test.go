@@ -39,8 +39,10 @@ func (f *fixture) awaitAccess(permission string, want byte) {
 }
 
 func TestAccessCheck_FollowsRoleBinding(t *testing.T) {
+	t.Parallel()
 	for user, namespaces := range map[string][]string{"listed": {"NAMESPACE"}, "unlisted": nil} {
 		t.Run(user, func(t *testing.T) {
+			t.Parallel()
 			f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 				a.Kinds = []string{"deployment", "pod"}
 				a.Namespaces = namespaces
@@ -69,6 +71,7 @@ func TestAccessCheck_FollowsRoleBinding(t *testing.T) {
 }
 
 func TestAccessCheck_ReportsMissingAndTerminatingNamespace(t *testing.T) {
+	t.Parallel()
 	for _, otherCount := range []int{0, maxNamespaceGets} {
 		f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 			a.Kinds = []string{"cm"}
@@ -97,6 +100,7 @@ func numberedNamespaces(count int) (names []string) {
 }
 
 func TestAccessCheck_ReportsHangingAPIServerUntilItResponds(t *testing.T) {
+	t.Parallel()
 	proxy, useProxy := startFaultProxy(t, controlPlaneKubeconfig(t))
 	f := newFixture(t, controlPlaneKubeconfig(t), useProxy)
 	f.cluster.timing.accessRequestTimeout = time.Second
@@ -145,6 +149,7 @@ func newCheckerWithRules(t *testing.T, rules func() string) (checker *accessChec
 }
 
 func TestAccessCheck_BoundsRequestsFor200Namespaces(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		rules, results string
 		requests       int64
@@ -163,6 +168,7 @@ func TestAccessCheck_BoundsRequestsFor200Namespaces(t *testing.T) {
 }
 
 func TestAccessCheck_IgnoresBriefDenial(t *testing.T) {
+	t.Parallel()
 	var denials atomic.Int64
 	checker, _ := newCheckerWithRules(t, func() string {
 		if denials.Add(-1) >= 0 {

@@ -59,6 +59,7 @@ func (f *fixture) useToken(access *credentials.ClusterAccess, token string) {
 }
 
 func TestAuthCheck_ReportsRejectedCredentials(t *testing.T) {
+	t.Parallel()
 	f, _, access := newFakeKubeFixture(t)
 	f.run()
 	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "pod") })
@@ -78,6 +79,7 @@ func TestAuthCheck_ReportsRejectedCredentials(t *testing.T) {
 }
 
 func TestUpdateCredentials_ClearsRejection(t *testing.T) {
+	t.Parallel()
 	f, _, access := newFakeKubeFixture(t)
 	f.cluster.timing.authCheckDelay, f.cluster.timing.maxAuthCheckDelay = time.Hour, time.Hour
 	f.run()
@@ -110,6 +112,7 @@ func (h blockingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestAuthCheck_IgnoresResultForPreviousCredentials(t *testing.T) {
+	t.Parallel()
 	f, _, access := newFakeKubeFixture(t)
 	f.run()
 	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "pod") })
@@ -128,6 +131,7 @@ func TestAuthCheck_IgnoresResultForPreviousCredentials(t *testing.T) {
 }
 
 func TestAuthCheck_ReportsRejectionAtStartup(t *testing.T) {
+	t.Parallel()
 	f, _, access := newFakeKubeFixture(t)
 	f.useToken(access, "wrong")
 	f.run()
@@ -146,6 +150,7 @@ func TestAuthCheck_ReportsRejectionAtStartup(t *testing.T) {
 }
 
 func TestAuthCheck_ReportsAllKindsForbidden(t *testing.T) {
+	t.Parallel()
 	f, fake, _ := newFakeKubeFixture(t)
 	f.run()
 	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "pod") })
@@ -187,6 +192,7 @@ func (f *fixture) sendRequest() {
 }
 
 func TestSetConfigProblem_ReportsToBridge(t *testing.T) {
+	t.Parallel()
 	f, _, _ := newFakeKubeFixture(t)
 	f.run()
 	f.cluster.SetConfigProblem(reasoncode.InvalidConfiguration, "kubeconfigFile /k: not a valid kubeconfig: line 8")
@@ -202,6 +208,7 @@ func TestSetConfigProblem_ReportsToBridge(t *testing.T) {
 
 // In polling mode, the only watches are those of namespaces and CRDs, which a Role cannot grant.
 func TestAuthCheck_AcceptsAccountThatCachesNoKind(t *testing.T) {
+	t.Parallel()
 	f, m := newFaultFixture(t)
 	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"pod"}, OmitKinds: []string{"pod"}})
 	m.rejectPaths(func(path string) bool {

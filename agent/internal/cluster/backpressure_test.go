@@ -30,6 +30,7 @@ func (c *fullSink) Admit(ctx context.Context, process func(context.Context)) err
 }
 
 func TestList_WaitsForCapacityAndCountsAsActive(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE"}
 	})

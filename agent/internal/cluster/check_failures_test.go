@@ -21,6 +21,7 @@ func (f *fixture) runCheckRounds(count int) {
 }
 
 func TestWatchCheck_ReportsRepeatedFailures(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	f.run()
 	f.waitForSync()
@@ -53,6 +54,7 @@ func TestWatchCheck_ReportsRepeatedFailures(t *testing.T) {
 }
 
 func TestWatchCheck_RelistsCustomKindThatRejectsChecks(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	f.run()
 	f.waitForSync()
@@ -67,6 +69,7 @@ func TestWatchCheck_RelistsCustomKindThatRejectsChecks(t *testing.T) {
 }
 
 func TestWatchCheck_FindsNamespaceThatBecameForbidden(t *testing.T) {
+	t.Parallel()
 	f, proxy, working, denied := newTwoNamespaceFixture(t)
 	f.create(denied, configMap("old"))
 	f.run()
@@ -90,6 +93,7 @@ func TestWatchCheck_FindsNamespaceThatBecameForbidden(t *testing.T) {
 }
 
 func TestWatchCheck_FindsDeletedRoleBinding(t *testing.T) {
+	t.Parallel()
 	const user = "two-bindings"
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		impersonate(user)(a, k)

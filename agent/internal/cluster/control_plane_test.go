@@ -8,7 +8,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/discovery"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
@@ -28,10 +27,7 @@ func awaitSettledDiscovery(t *testing.T) {
 	t.Helper()
 	kubeconfig := testenv.Kube(t).Kubeconfig
 	crds := newAdminClient(t, kubeconfig).Resource(resourcesByKind["CustomResourceDefinition"])
-	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
-	must.NoError(t, err)
-	config.QPS = -1
-	client, err := discovery.NewDiscoveryClientForConfig(config)
+	client, err := discovery.NewDiscoveryClientForConfig(loadAdminConfig(t, kubeconfig))
 	must.NoError(t, err)
 	must.Eventually(t, time.Minute, "discovery matches the CRDs", func() bool {
 		list, err := crds.List(t.Context(), metav1.ListOptions{})

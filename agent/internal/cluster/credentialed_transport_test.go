@@ -72,6 +72,7 @@ func newTestCluster(t *testing.T, account config.Account, opts Options) *Cluster
 }
 
 func TestUpdateCredentials_SwitchesTransport(t *testing.T) {
+	t.Parallel()
 	var revoked atomic.Value
 	server, ca := newTokenEchoServer(t, &revoked)
 	rejections := 0
@@ -111,6 +112,7 @@ func TestUpdateCredentials_SwitchesTransport(t *testing.T) {
 }
 
 func TestCredentialedTransport_AppliesTLSSettings(t *testing.T) {
+	t.Parallel()
 	server, ca := newTokenEchoServer(t, nil)
 	for name, c := range map[string]struct {
 		account config.Account
@@ -141,6 +143,7 @@ func TestCredentialedTransport_AppliesTLSSettings(t *testing.T) {
 }
 
 func TestCredentialedTransport_AlwaysUsesKubeconfigProxy(t *testing.T) {
+	t.Parallel()
 	server, ca := newTokenEchoServer(t, nil)
 	var proxied atomic.Int32
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -200,6 +203,7 @@ func TestCredentialedTransport_UsesEnvironmentProxyUnlessDisabled(t *testing.T) 
 }
 
 func TestUpdateCredentials_ChangesNamespaceForNewOperations(t *testing.T) {
+	t.Parallel()
 	server, ca := newTokenEchoServer(t, nil)
 	c := newTestCluster(t, config.Account{}, Options{Access: newAccess(server.URL, ca, "token")})
 	before := c.Client(t.Context())
@@ -233,6 +237,7 @@ func TestCredentialedTransport_HonorsDisableCompression(t *testing.T) {
 }
 
 func TestIdentity_UsesCAOrAddress(t *testing.T) {
+	t.Parallel()
 	server, ca := newTokenEchoServer(t, nil)
 	first := newTestCluster(t, config.Account{}, Options{Access: newAccess(server.URL, ca, "a")}).Identity()
 	second := newTestCluster(t, config.Account{},
@@ -248,6 +253,7 @@ func TestIdentity_UsesCAOrAddress(t *testing.T) {
 }
 
 func TestIdentity_IncludesClusterUID(t *testing.T) {
+	t.Parallel()
 	for _, insecure := range []bool{false, true} {
 		f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) { a.Insecure = insecure })
 		first, err := f.admin.Resource(namespaceResource).Get(t.Context(), "kube-system", metav1.GetOptions{})

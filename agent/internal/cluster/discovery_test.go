@@ -173,6 +173,7 @@ func TestWatch_RestartsWhenScopeChanges(t *testing.T) {
 }
 
 func TestClusterInfo_ReportsUpgradedVersion(t *testing.T) {
+	t.Parallel()
 	// This account does not watch CRDs, whose changes would also cause the version to be read.
 	f, m := newProxiedFixture(t, func(a *config.Account) { a.OnlyNamespaced = true })
 	serverVersion := func() (version string) {
@@ -233,6 +234,7 @@ func TestClusterInfo_KeepsCustomKindWhileItsDiscoveryFails(t *testing.T) {
 	crd.apply()
 	m.legacyDiscovery.Store(true)
 	f.cluster.timing.rediscoverInterval = 100 * time.Millisecond
+	f.cluster.limits.inventoryLimiter.SetLimit(rate.Inf) // Each discovery reads every group version.
 	f.run()
 	hasKind := func() (found bool) {
 		f.sink.withLock(func() {

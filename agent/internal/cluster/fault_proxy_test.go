@@ -20,6 +20,8 @@ import (
 // forwards all other requests.
 type faultProxy struct {
 	proxy *httpproxy.Proxy
+	// namespace, if set, limits cluster-wide ConfigMap requests to one test's resources.
+	namespace string
 	// openWatches counts the open ConfigMap watches.
 	openWatches atomic.Int64
 	// legacyDiscovery forces discovery per group version, as before Kubernetes 1.26. discoveryReads counts those
@@ -83,11 +85,24 @@ func (m *faultProxy) rewrite(r *http.Request) {
 			m.discoveryReads.Add(1)
 		}
 	}
-	// Force pagination for every list.
-	if q := r.URL.Query(); q.Get("limit") == "500" {
-		q.Set("limit", "2")
-		r.URL.RawQuery = q.Encode()
+	if strings.HasSuffix(r.URL.Path, "/configmaps") {
+		m.rewriteConfigMapQuery(r)
 	}
+}
+
+// rewriteConfigMapQuery forces pagination, unless the list has the resources of other tests.
+func (m *faultProxy) rewriteConfigMapQuery(r *http.Request) {
+	q := r.URL.Query()
+	if isClusterWide := !strings.Contains(r.URL.Path, "/namespaces/"); isClusterWide {
+		if m.namespace == "" {
+			return
+		}
+		q.Set("fieldSelector", "metadata.namespace="+m.namespace)
+	}
+	if q.Get("limit") == "500" {
+		q.Set("limit", "2")
+	}
+	r.URL.RawQuery = q.Encode()
 }
 
 // stubResponses responds to the first n matching ConfigMap requests, or to all of them if n is negative.

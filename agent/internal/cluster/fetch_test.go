@@ -15,6 +15,7 @@ import (
 
 // A fake API server counts the pages. Another test checks the results against a real API server.
 func TestFetch_StopsListingWhenAllKeysAreFound(t *testing.T) {
+	t.Parallel()
 	fake := fakekube.Start(t).Add("fetch")
 	const objects = 3*pageSize + 1
 	for i := range objects {

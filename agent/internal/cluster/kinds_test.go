@@ -40,6 +40,7 @@ func (f *fixture) watchedKinds() (last []cats.Type) {
 }
 
 func TestCachePolicy_WatchesNothingUntilSet(t *testing.T) {
+	t.Parallel()
 	f := newFixtureWithPolicy(t, nil, nil)
 	f.run()
 	f.eventually("facts are known", func() bool {
@@ -60,6 +61,7 @@ func TestCachePolicy_WatchesNothingUntilSet(t *testing.T) {
 }
 
 func TestCachePolicy_ChangeAddsAndDropsKinds(t *testing.T) {
+	t.Parallel()
 	f := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}, nil)
 	f.createNamespace()
 	f.create(f.namespace, configMap("cm"))
@@ -96,6 +98,7 @@ func TestCachePolicy_ChangeAddsAndDropsKinds(t *testing.T) {
 }
 
 func TestCachePolicy_IsFilteredByAccount(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		policy         *linkv1.CachePolicy
 		kinds, omitted []string
@@ -113,6 +116,7 @@ func TestCachePolicy_IsFilteredByAccount(t *testing.T) {
 		"nothing is left": {&linkv1.CachePolicy{}, []string{"cm"}, nil, []cats.Type{}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f := newFixtureWithPolicy(t, c.policy, func(a *config.Account, _ *api.Config) {
 				a.Kinds, a.OmitKinds = c.kinds, c.omitted
 			})
@@ -162,8 +166,10 @@ func TestCachePolicy_AllIncludesBuiltInAndCustomKinds(t *testing.T) {
 
 // API servers before 1.26 serve discovery per group version. Later versions serve aggregated discovery.
 func TestDiscovery_SupportsLegacyAndAggregated(t *testing.T) {
+	t.Parallel()
 	for name, legacy := range map[string]bool{"legacy": true, "aggregated": false} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, m := newFaultFixture(t)
 			m.legacyDiscovery.Store(legacy)
 			f.run()
@@ -274,9 +280,11 @@ func TestDiscovery_KeepsKindsOfUnavailableAPIService(t *testing.T) {
 
 // Deployment is a built-in kind, so its type does not include the group apps.
 func TestDiscovery_KeepsBuiltInKindsOfFailedGroup(t *testing.T) {
+	t.Parallel()
 	for name, policy := range map[string]*linkv1.CachePolicy{"explicit kinds": {Kinds: []string{"cm",
 		"deployment"}}, "all kinds": {All: true}} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			m, useProxy := startFaultProxy(t, controlPlaneKubeconfig(t))
 			m.legacyDiscovery.Store(true)
 			m.rejectPaths(func(path string) bool { return path == "/apis/apps/v1" }, http.StatusServiceUnavailable, "")
@@ -298,8 +306,10 @@ func TestDiscovery_KeepsBuiltInKindsOfFailedGroup(t *testing.T) {
 }
 
 func TestDenial_DropsListOnlyKindUntilPermitted(t *testing.T) {
+	t.Parallel()
 	for scope, namespaces := range map[string][]string{"all namespaces": nil, "one namespace": {"NAMESPACE"}} {
 		t.Run(scope, func(t *testing.T) {
+			t.Parallel()
 			user := "lister-" + strings.ReplaceAll(scope, " ", "-")
 			f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 				a.Kinds, a.Namespaces = []string{"cm"}, namespaces
@@ -343,6 +353,7 @@ func TestDenial_DropsListOnlyKindUntilPermitted(t *testing.T) {
 }
 
 func TestDenial_SkipsListOnlyNamespace(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE", "NAMESPACE-b"}
 		impersonate("half")(a, k)
@@ -421,6 +432,7 @@ func eventManifest(name, lastTimestamp string) string {
 }
 
 func TestEvents_ExpireAfterTwoHours(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.Namespaces = []string{"events"}, []string{"NAMESPACE"}
 	})
@@ -452,6 +464,7 @@ func TestEvents_ExpireAfterTwoHours(t *testing.T) {
 }
 
 func TestCachingPolicy_KeepsFirstResources(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE"}
 		a.CachingPolicies = []*linkv1.CachingPolicy{{KubernetesKind: "configMap", MaxEntriesPerAgent: 3}}

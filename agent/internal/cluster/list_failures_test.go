@@ -57,6 +57,7 @@ func newTwoNamespaceFixture(t *testing.T) (f *fixture, proxy *faultProxy, first,
 }
 
 func TestListFailure_ReportsCauseWithoutBlamingAPIServer(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		status      int
 		body, cause string
@@ -70,6 +71,7 @@ func TestListFailure_ReportsCauseWithoutBlamingAPIServer(t *testing.T) {
 		"TooLarge": {http.StatusOK, `{"items":[` + strings.Repeat(`{"a":`, 20_000), "too large"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, proxy, _, _ := newTwoNamespaceFixture(t)
 			f.cluster.timing.failureReportDelay = 0
 			proxy.rejectPaths(func(path string) bool {
@@ -101,6 +103,7 @@ func TestListFailure_ReportsCauseWithoutBlamingAPIServer(t *testing.T) {
 }
 
 func TestListFailure_KeepsRowsAndUpdatesOtherNamespaces(t *testing.T) {
+	t.Parallel()
 	f, proxy, broken, working := newTwoNamespaceFixture(t)
 	f.run()
 	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "service") })
@@ -127,6 +130,7 @@ func TestListFailure_KeepsRowsAndUpdatesOtherNamespaces(t *testing.T) {
 }
 
 func TestList_HangingNamespaceDelaysNoOther(t *testing.T) {
+	t.Parallel()
 	f, proxy, hanging, working := newTwoNamespaceFixture(t)
 	f.cluster.timing.slowListDelay = 20 * time.Millisecond
 	f.cluster.account.Kinds = nil
@@ -149,6 +153,7 @@ func TestList_HangingNamespaceDelaysNoOther(t *testing.T) {
 }
 
 func TestListFailure_OmittedKindDoesNotDegradeAccount(t *testing.T) {
+	t.Parallel()
 	f, proxy, _, _ := newTwoNamespaceFixture(t)
 	f.cluster.timing.denialGracePeriod, f.cluster.timing.failureReportDelay = time.Hour, time.Hour
 	proxy.rejectPaths(func(path string) bool { return strings.HasSuffix(path, "/services") }, http.StatusForbidden,
@@ -162,6 +167,7 @@ func TestListFailure_OmittedKindDoesNotDegradeAccount(t *testing.T) {
 }
 
 func TestDenial_SkipsNamespaceAtStartupUntilOperationSucceeds(t *testing.T) {
+	t.Parallel()
 	f, proxy, deleted, _ := newTwoNamespaceFixture(t)
 	// No timer fires during the test.
 	timing := &f.cluster.timing
@@ -190,6 +196,7 @@ func TestDenial_SkipsNamespaceAtStartupUntilOperationSucceeds(t *testing.T) {
 }
 
 func TestDenial_KeepsRowsWhileEverythingIsForbiddenAtStartup(t *testing.T) {
+	t.Parallel()
 	f, proxy, _, _ := newTwoNamespaceFixture(t)
 	f.cluster.timing.denialGracePeriod = time.Hour
 	proxy.rejectPaths(func(path string) bool { return strings.Contains(path, "/namespaces/") }, http.StatusForbidden,
@@ -238,6 +245,7 @@ func TestListFailureSet_BoundsReportAndCoversOmittedEntries(t *testing.T) {
 }
 
 func TestDenial_NamesNamespacesIfEverythingIsForbidden(t *testing.T) {
+	t.Parallel()
 	f, proxy, first, second := newTwoNamespaceFixture(t)
 	f.run()
 	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "service") })

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,21 +22,25 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/connrotation"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/parallel"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	parallel.RaiseDefault()
+	goleak.VerifyTestMain(m)
+}
 
 // recordingSink is a Sink that keeps the state that a real sink would keep.
 type recordingSink struct {
@@ -197,6 +202,9 @@ func (r *recordingSink) isLive(types ...cats.Type) bool {
 }
 
 // fixture is one account on a control plane, with a recordingSink.
+//
+// All tests share the control plane. A test must not be parallel if it changes the cluster's APIs, or depends on the
+// cluster's latest resource version.
 type fixture struct {
 	t       *testing.T
 	cluster *Cluster
@@ -284,22 +292,22 @@ func (f *fixture) run() {
 	})
 }
 
-func newAdminClient(t *testing.T, kubeconfig string) dynamic.Interface {
+// loadAdminConfig returns a configuration whose connections are closed when the test ends, even if they are not idle.
+func loadAdminConfig(t *testing.T, kubeconfig string) *rest.Config {
 	t.Helper()
 	c, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.NoError(t, err)
+	dialer := connrotation.NewDialer(new(net.Dialer).DialContext)
+	t.Cleanup(dialer.CloseAll)
+	c.Dial = dialer.DialContext
 	c.QPS = -1
-	client, err := rest.HTTPClientFor(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { utilnet.CloseIdleConnectionsFor(client.Transport) })
-	admin, err := dynamic.NewForConfigAndClient(c, client)
-	if err != nil {
-		t.Fatal(err)
-	}
+	return c
+}
+
+func newAdminClient(t *testing.T, kubeconfig string) dynamic.Interface {
+	t.Helper()
+	admin, err := dynamic.NewForConfig(loadAdminConfig(t, kubeconfig))
+	must.NoError(t, err)
 	return admin
 }
 
@@ -359,12 +367,11 @@ func (f *fixture) remove(namespace, kind, name string) {
 	}
 }
 
+// createNamespace creates the test's namespace. The namespace stays until the cluster stops, because each deletion
+// would list every kind.
 func (f *fixture) createNamespace() {
 	f.t.Helper()
 	f.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, f.namespace))
-	f.t.Cleanup(func() {
-		_ = f.resourceClient("", "Namespace").Delete(context.Background(), f.namespace, metav1.DeleteOptions{})
-	})
 }
 
 func configMap(name string) string {

@@ -26,6 +26,7 @@ import (
 type customResource = linkv1.CustomResource
 
 func TestWatch_ResumesAfterDisconnect(t *testing.T) {
+	t.Parallel()
 	kubeconfig := controlPlaneKubeconfig(t)
 	p, useProxy := startTCPProxy(t, kubeconfig)
 	f := startFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
@@ -71,6 +72,7 @@ func TestWatch_ResumesAfterDisconnect(t *testing.T) {
 }
 
 func TestRun_RecoversFromUnreachableServerAtStartup(t *testing.T) {
+	t.Parallel()
 	kubeconfig := controlPlaneKubeconfig(t)
 	p, useProxy := startTCPProxy(t, kubeconfig)
 	p.SetFaults(faultnet.Faults{Cut: true})
@@ -97,6 +99,7 @@ func TestRun_RecoversFromUnreachableServerAtStartup(t *testing.T) {
 
 // The restarted API server has lost its watch history, so it returns a real 410 Gone.
 func TestWatch_RecoversFromAPIServerRestart(t *testing.T) {
+	t.Parallel()
 	server := startSecondAPIServer(t)
 	f := startFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm", "networkPolicy"}
@@ -138,6 +141,7 @@ func TestWatch_RecoversFromAPIServerRestart(t *testing.T) {
 }
 
 func TestSource_ReportsExpiredVersion(t *testing.T) {
+	t.Parallel()
 	server := startSecondAPIServer(t)
 	f := newFixture(t, controlPlaneKubeconfig(t), server.overrideServer)
 	f.createNamespace()
@@ -176,6 +180,7 @@ func TestSource_ReportsExpiredVersion(t *testing.T) {
 }
 
 func TestFetch_ReturnsResultForEveryKey(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.OnlySpinnakerManaged = true
 	})
@@ -227,6 +232,7 @@ func TestFetch_ReturnsResultForEveryKey(t *testing.T) {
 }
 
 func TestCatalogCache_SharesRefreshForUnknownKinds(t *testing.T) {
+	t.Parallel()
 	f, m := newProxiedFixture(t)
 	m.legacyDiscovery.Store(true) // With aggregated discovery, an unknown kind costs only a conditional request.
 	ctx := t.Context()
@@ -269,6 +275,7 @@ func TestCatalogCache_SharesRefreshForUnknownKinds(t *testing.T) {
 }
 
 func TestCatalogCache_SharesIdenticalCatalogs(t *testing.T) {
+	t.Parallel()
 	kubeconfig := controlPlaneKubeconfig(t)
 	shared := NewSharedState()
 	a, f := newFixture(t, kubeconfig, nil), newFixture(t, kubeconfig, nil)
@@ -284,6 +291,7 @@ func TestCatalogCache_SharesIdenticalCatalogs(t *testing.T) {
 }
 
 func TestStatus_IsLiveAfterWatchRecovers(t *testing.T) {
+	t.Parallel()
 	f, m := newFaultFixture(t)
 	f.cluster.timing.watchRecoveryDelay = time.Hour
 	f.run()

@@ -24,6 +24,7 @@ import (
 func (m *faultProxy) openWatchCount() int { return int(m.openWatches.Load()) }
 
 func TestWatch_DoesNotLeakAfterDisconnectsAndChanges(t *testing.T) {
+	t.Parallel()
 	f, m := newFaultFixture(t)
 	f.run()
 	f.waitForSync()
@@ -90,6 +91,7 @@ func TestAcquireListSlot_LimitsConcurrency(t *testing.T) {
 }
 
 func TestAcquireListSlot_TimesOutWhenOtherAccountsHang(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"service"}
 	})
@@ -101,6 +103,7 @@ func TestAcquireListSlot_TimesOutWhenOtherAccountsHang(t *testing.T) {
 }
 
 func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
+	t.Parallel()
 	f, m := newFaultFixture(t)
 	mapping, err := f.cluster.catalogCache.resolve(t.Context(), "cm", nil)
 	must.NoError(t, err)
@@ -159,6 +162,7 @@ func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { r
 
 // This simulates a broken conversion webhook of a custom resource.
 func TestList_FailingKindDoesNotBlockOthers(t *testing.T) {
+	t.Parallel()
 	f, m := newFaultFixture(t)
 	f.cluster.policy = &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}
 	f.cluster.account.Kinds = nil

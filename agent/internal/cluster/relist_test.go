@@ -11,6 +11,7 @@ import (
 )
 
 func TestRelist_ReadsWhatSilentWatchMissed(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	m.rewriteWatchEvents(t, dropEvent)
 	f.run()
@@ -25,6 +26,7 @@ func TestRelist_ReadsWhatSilentWatchMissed(t *testing.T) {
 }
 
 func TestRelist_ReportsKindThatCannotBeListed(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	f.run()
 	f.waitForSync()
@@ -41,6 +43,7 @@ func TestRelist_ReportsKindThatCannotBeListed(t *testing.T) {
 }
 
 func TestRelist_ReportsUnfinishedList(t *testing.T) {
+	t.Parallel()
 	f, _ := newCheckFixture(t)
 	f.run()
 	f.waitForSync()
@@ -56,10 +59,12 @@ func TestRelist_ReportsUnfinishedList(t *testing.T) {
 }
 
 func TestRelist_WaitsForOtherNamespacesIfOneFails(t *testing.T) {
+	t.Parallel()
 	for name, status := range map[string]int{
 		"Forbidden": http.StatusForbidden, "InternalError": http.StatusInternalServerError,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, proxy, working, broken := newTwoNamespaceFixture(t)
 			proxy.rejectPaths(func(path string) bool { return strings.HasSuffix(path, broken+"/configmaps") }, status,
 				failureStatus(status, name, "no"))
@@ -84,6 +89,7 @@ func TestRelist_WaitsForOtherNamespacesIfOneFails(t *testing.T) {
 }
 
 func TestRelist_ReportsForbiddenNamespaceOnce(t *testing.T) {
+	t.Parallel()
 	f, proxy, _, deleted := newTwoNamespaceFixture(t)
 	proxy.rejectPaths(func(path string) bool { return strings.Contains(path, "/"+deleted+"/") }, http.StatusForbidden,
 		failureStatus(403, "Forbidden", "no role"))

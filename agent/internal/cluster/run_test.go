@@ -49,6 +49,7 @@ func defaultKindManifests() map[cats.Type]string {
 }
 
 func TestRun_ListsAndWatchesDefaultKinds(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), nil)
 	f.createNamespace()
 	manifests := defaultKindManifests()
@@ -111,6 +112,7 @@ func TestRun_ListsAndWatchesDefaultKinds(t *testing.T) {
 }
 
 func TestList_ReadsAllPagesAndSetsTypeMeta(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"cm"}
 		a.Namespaces = []string{"NAMESPACE"}
@@ -130,6 +132,7 @@ func TestList_ReadsAllPagesAndSetsTypeMeta(t *testing.T) {
 }
 
 func TestRun_StripsSecretData(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"Secret"}
 	})
@@ -238,6 +241,11 @@ func bindingManifest(kind, role, user string) string {
 // asynchronously, and on a slow machine that can take longer than timing.denialGracePeriod.
 func (f *fixture) awaitPermission(user, namespace string) {
 	f.t.Helper()
+	f.awaitAuthorizer(user, namespace, true)
+}
+
+func (f *fixture) awaitAuthorizer(user, namespace string, wantAllowed bool) {
+	f.t.Helper()
 	reviews := f.admin.Resource(schema.GroupVersionResource{Group: "authorization.k8s.io", Version: "v1",
 		Resource: "subjectaccessreviews"})
 	f.eventually("the binding of "+user+" is in effect", func() bool {
@@ -248,11 +256,12 @@ func (f *fixture) awaitPermission(user, namespace string) {
 		}}, metav1.CreateOptions{})
 		must.NoError(f.t, err)
 		allowed, _, _ := unstructured.NestedBool(review.Object, "status", "allowed")
-		return allowed
+		return allowed == wantAllowed
 	})
 }
 
 func TestDenial_DropsForbiddenKindUntilPermitted(t *testing.T) {
+	t.Parallel()
 	p, useProxy := startTCPProxy(t, controlPlaneKubeconfig(t))
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm", "service"}
@@ -292,6 +301,7 @@ func TestDenial_DropsForbiddenKindUntilPermitted(t *testing.T) {
 	})
 	// Revoking a permission does not close a running watch, so force a new request.
 	f.setRules(name, `"services","namespaces"`)
+	f.awaitAuthorizer("watcher", "", false)
 	p.SetFaults(faultnet.Faults{Cut: true})
 	p.SetFaults(faultnet.Faults{})
 	f.eventually("config maps are dropped", func() bool {
@@ -315,6 +325,7 @@ func (f *fixture) setRules(name, resources string) {
 }
 
 func TestRun_WatchesOnlyConfiguredNamespaces(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE", "NAMESPACE-b"}
 		a.OnlyNamespaced = true
@@ -369,6 +380,7 @@ func TestRun_WatchesOnlyConfiguredNamespaces(t *testing.T) {
 }
 
 func TestRun_AppliesBackpressureWithoutLoss(t *testing.T) {
+	t.Parallel()
 	f := startFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"cm", "service"}
 	})
@@ -398,6 +410,7 @@ func TestRun_AppliesBackpressureWithoutLoss(t *testing.T) {
 }
 
 func TestRun_ExcludesFilteredResources(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.OnlySpinnakerManaged = []string{"cm"}, true
 		a.OmitNamespaces = []string{"default", "kube-system"}

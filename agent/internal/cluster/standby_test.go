@@ -9,6 +9,7 @@ import (
 )
 
 func TestSetStandby_StopsAndResumesWatches(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), nil)
 	f.createNamespace()
 	manifests := defaultKindManifests()

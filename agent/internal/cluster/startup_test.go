@@ -46,6 +46,7 @@ func (s *blockingSink) SetClusterInfo(*linkv1.Facts)           {}
 // Each list holds streamWindowBytes and one resource, so maxConcurrentLists bounds the memory for any number of
 // accounts.
 func TestStartup_LimitsConcurrentLists(t *testing.T) {
+	t.Parallel()
 	const accounts = maxConcurrentLists + 20
 	fleet, shared, sink := fakekube.Start(t), NewSharedState(), &blockingSink{unblock: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.Background())

@@ -15,8 +15,10 @@ import (
 var loggedRetryDelay = regexp.MustCompile(`msg="waiting to list again".* delay=(\S+)`)
 
 func TestWatch_BacksOffIfEveryListLeadsToFailingWatch(t *testing.T) {
+	t.Parallel()
 	for name, namespaceCount := range map[string]int{"one namespace": 1, "one of two namespaces": 2} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, proxy, broken, _ := newTwoNamespaceFixture(t)
 			f.cluster.account.Namespaces = f.cluster.account.Namespaces[:namespaceCount]
 			timing := &f.cluster.timing
@@ -45,6 +47,7 @@ func TestWatch_BacksOffIfEveryListLeadsToFailingWatch(t *testing.T) {
 }
 
 func TestWatch_ResumesIdleWatchWithoutBackoff(t *testing.T) {
+	t.Parallel()
 	f, proxy := newCheckFixture(t)
 	timing := &f.cluster.timing
 	timing.maxRetryDelay, timing.watchRecoveryDelay = time.Hour, time.Millisecond

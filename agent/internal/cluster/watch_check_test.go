@@ -18,7 +18,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster/kubemeta"
@@ -50,8 +49,7 @@ func newCheckFixture(t *testing.T) (*fixture, *faultProxy) {
 // rewriteWatchEvents passes each event of a ConfigMap watch through rewrite, which returns nil to drop the event.
 func (m *faultProxy) rewriteWatchEvents(t *testing.T, rewrite func(event []byte) []byte) {
 	t.Helper()
-	c, err := clientcmd.BuildConfigFromFlags("", controlPlaneKubeconfig(t))
-	must.NoError(t, err)
+	c := loadAdminConfig(t, controlPlaneKubeconfig(t))
 	client, err := rest.HTTPClientFor(c)
 	must.NoError(t, err)
 	m.mu.Lock()
@@ -119,10 +117,12 @@ func counterValue(t *testing.T, counters *prometheus.CounterVec, label string) f
 }
 
 func TestWatchCheck_RepairsSilentWatch(t *testing.T) {
+	t.Parallel()
 	for name, rewrite := range map[string]func([]byte) []byte{
 		"without bookmarks": dropEvent, "with bookmarks": replaceWithBookmark,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, m := newCheckFixture(t)
 			f.cluster.timing.watchCheckInterval = 100 * time.Millisecond
 			m.rewriteWatchEvents(t, rewrite)
@@ -143,6 +143,7 @@ func TestWatchCheck_RepairsSilentWatch(t *testing.T) {
 }
 
 func TestWatchCheck_RelistsWhenRevisionGoesBack(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	m.rewriteWatchEvents(t, func([]byte) []byte { return replaceWithBookmark([]byte(`"resourceVersion":"999999999"`)) })
 	f.run()
@@ -159,6 +160,7 @@ func TestWatchCheck_RelistsWhenRevisionGoesBack(t *testing.T) {
 }
 
 func TestWatchCheck_AcceptsBusyCluster(t *testing.T) {
+	t.Parallel()
 	f, _ := newCheckFixture(t)
 	f.cluster.timing.watchCheckGracePeriod = time.Minute
 	f.run()
@@ -182,6 +184,7 @@ func TestWatchCheck_AcceptsBusyCluster(t *testing.T) {
 }
 
 func TestWatchCheck_IsPostponedWhileSinkIsFull(t *testing.T) {
+	t.Parallel()
 	f, _ := newCheckFixture(t)
 	f.run()
 	f.waitForSync()
@@ -197,6 +200,7 @@ func TestWatchCheck_IsPostponedWhileSinkIsFull(t *testing.T) {
 }
 
 func TestWatchCheck_AcceptsResourcesThatAreNotCached(t *testing.T) {
+	t.Parallel()
 	f, _ := newCheckFixture(t)
 	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm"}, OnlySpinnakerManaged: true})
 	f.run()
@@ -207,6 +211,7 @@ func TestWatchCheck_AcceptsResourcesThatAreNotCached(t *testing.T) {
 }
 
 func TestWatchCheck_ConfirmsStaleListWithConsistentList(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	f.run()
 	f.waitForSync()
@@ -219,6 +224,7 @@ func TestWatchCheck_ConfirmsStaleListWithConsistentList(t *testing.T) {
 }
 
 func TestWatchCheck_ReportsFailedListAndKeepsWatch(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	f.run()
 	f.waitForSync()
@@ -308,6 +314,7 @@ func TestDueWatches_OrdersByUrgency(t *testing.T) {
 }
 
 func TestWatchCheck_RunsWhenReplicaTakesOver(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	f.cluster.timing.watchCheckInterval = 24 * time.Hour
 	f.cluster.SetOtherReplicaCaches(true)
@@ -321,6 +328,7 @@ func TestWatchCheck_RunsWhenReplicaTakesOver(t *testing.T) {
 }
 
 func TestWatchCheck_UsesHalfOfInventoryRate(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, controlPlaneKubeconfig(t), nil)
 	f.cluster.SetLimits(&linkv1.AccountSettings{InventoryRate: 6})
 	if got := f.cluster.limits.watchCheckLimiter.Limit(); got != 3 {
@@ -329,6 +337,7 @@ func TestWatchCheck_UsesHalfOfInventoryRate(t *testing.T) {
 }
 
 func TestWatchCheck_SkipsWatchThatIsKnownToFail(t *testing.T) {
+	t.Parallel()
 	f, m := newCheckFixture(t)
 	m.stubResponses(-1, isWatch,
 		fixedResponse(http.StatusTooManyRequests, failureStatus(429, "TooManyRequests", "later")))

@@ -17,6 +17,7 @@ func newFaultFixture(t *testing.T) (*fixture, *faultProxy) {
 	kubeconfig := controlPlaneKubeconfig(t)
 	m, useProxy := startFaultProxy(t, kubeconfig)
 	f := newFixture(t, kubeconfig, useProxy)
+	m.namespace = f.namespace
 	f.createNamespace()
 	for i := range 5 {
 		f.create(f.namespace, configMap(fmt.Sprintf("cm-%d", i)))
@@ -44,6 +45,7 @@ func (f *fixture) waitForSync() {
 const expiredStatus = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"The provided continue parameter is too old","reason":"Expired","code":410}`
 
 func TestList_RestartsWhenContinueTokenExpires(t *testing.T) {
+	t.Parallel()
 	f, m := newFaultFixture(t)
 	m.stubResponses(2, isContinuation, fixedResponse(http.StatusGone, expiredStatus))
 	f.run()
@@ -57,6 +59,7 @@ func TestList_RestartsWhenContinueTokenExpires(t *testing.T) {
 }
 
 func TestWatch_RelistsWhenVersionExpires(t *testing.T) {
+	t.Parallel()
 	for name, response := range map[string]struct {
 		status int
 		body   string
@@ -66,6 +69,7 @@ func TestWatch_RelistsWhenVersionExpires(t *testing.T) {
 		"as an event, by code": {http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":410}}`},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, m := newFaultFixture(t)
 			m.stubResponses(1, isWatch, fixedResponse(response.status, response.body))
 			f.run()
@@ -80,6 +84,7 @@ func TestWatch_RelistsWhenVersionExpires(t *testing.T) {
 }
 
 func TestWatch_ResumesAfterErrorsThenRelists(t *testing.T) {
+	t.Parallel()
 	for name, body := range map[string]string{
 		"an error event":       `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError","message":"etcdserver: leader changed"}}`,
 		"an undecodable error": `{"type":"ERROR","object":[]}`,
@@ -91,6 +96,7 @@ func TestWatch_ResumesAfterErrorsThenRelists(t *testing.T) {
 		"an object that isn't": `{"type":"ADDED","object":5}{"type":"MODIFIED","object":null}{"type":"DELETED","object":{"metadata":{}}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, m := newFaultFixture(t)
 			m.stubResponses(2, isWatch, fixedResponse(http.StatusOK, body))
 			f.run()
@@ -112,6 +118,7 @@ func TestWatch_ResumesAfterErrorsThenRelists(t *testing.T) {
 		})
 	}
 	t.Run("persistent server errors", func(t *testing.T) {
+		t.Parallel()
 		f, m := newFaultFixture(t)
 		m.stubResponses(maxConsecutiveServerErrors, isWatch,
 			fixedResponse(http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError"}}`))
@@ -122,6 +129,7 @@ func TestWatch_ResumesAfterErrorsThenRelists(t *testing.T) {
 }
 
 func TestWatch_ResumesFromBookmark(t *testing.T) {
+	t.Parallel()
 	f, m := newFaultFixture(t)
 	list, err := f.resourceClient(f.namespace, "ConfigMap").List(t.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -143,6 +151,7 @@ func TestWatch_ResumesFromBookmark(t *testing.T) {
 }
 
 func TestDenial_DropsOnlyIndividuallyForbiddenKind(t *testing.T) {
+	t.Parallel()
 	const forbidden = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"roles are gone","reason":"Forbidden","code":403}`
 	matchAll := func(string) bool { return true }
 	for name, c := range map[string]struct {
@@ -159,6 +168,7 @@ func TestDenial_DropsOnlyIndividuallyForbiddenKind(t *testing.T) {
 		"everything, by its own API": {matchAll, `{"error":"access_denied"}`, "", "is not responding"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, m := newFaultFixture(t)
 			f.run()
 			f.waitForSync()
@@ -189,6 +199,7 @@ func TestDenial_DropsOnlyIndividuallyForbiddenKind(t *testing.T) {
 }
 
 func TestList_FailureDoesNotEmptyCache(t *testing.T) {
+	t.Parallel()
 	for name, response := range map[string]struct {
 		status int
 		body   string
@@ -203,6 +214,7 @@ func TestList_FailureDoesNotEmptyCache(t *testing.T) {
 		"not a Kubernetes response": {http.StatusOK, `<html></html>`},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f, m := newFaultFixture(t)
 			f.run()
 			f.waitForSync()
