@@ -26,9 +26,8 @@ type credentialsPlugin struct {
 // waitForCapture waits until the bridge sends a capture request that matches.
 func (r *credentialsPlugin) waitForCapture(what string, matches func(*clouddriverv1.Capture) bool) {
 	r.t.Helper()
-	plugin, secret := newPluginClient(r.t, r.b)
+	plugin := r.b.PluginClient()
 	request := connect.NewRequest(&clouddriverv1.WatchAccountsRequest{})
-	request.Header().Set("Authorization", "Bearer "+secret)
 	ctx, cancel := context.WithTimeout(r.t.Context(), 30*time.Second)
 	defer cancel()
 	stream, err := plugin.WatchAccounts(ctx, request)
@@ -56,9 +55,8 @@ func (r *credentialsPlugin) report(credentials []*clouddriverv1.Credentials,
 		}
 		m.Accounts = append(m.Accounts, account)
 	}
-	plugin, secret := newPluginClient(r.t, r.b)
+	plugin := r.b.PluginClient()
 	request := connect.NewRequest(m)
-	request.Header().Set("Authorization", "Bearer "+secret)
 	response, err := plugin.ReportAccounts(r.t.Context(), request)
 	if err != nil {
 		r.t.Fatal(err)

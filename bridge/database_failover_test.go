@@ -10,7 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -25,14 +24,14 @@ type replicatedInstall struct {
 	database      *testdb.Replicated
 	endpoint      *faultnet.Proxy
 	first, second *bridgetest.Bridge
-	clusters      *fakeObjects
+	clusters      *bridgetest.FakeClusters
 	// canaryStarted receives when the canary has a part of v2. The canary fails once canaryMayFail is closed.
 	canaryStarted, canaryMayFail chan struct{}
 }
 
 func newReplicatedInstall(t *testing.T) *replicatedInstall {
 	i := &replicatedInstall{t: t, database: testdb.StartReplicated(t, testdb.DefaultKind()),
-		clusters:      &fakeObjects{Objects: map[string]kube.Object{}},
+		clusters:      &bridgetest.FakeClusters{},
 		canaryStarted: make(chan struct{}, 1), canaryMayFail: make(chan struct{})}
 	i.endpoint = faultnet.Start(t, i.database.PrimaryAddress)
 	dsn := strings.Replace(i.database.PrimaryDSN, i.database.PrimaryAddress, i.endpoint.Address(), 1)
@@ -57,7 +56,7 @@ func newReplicatedInstall(t *testing.T) *replicatedInstall {
 
 func (i *replicatedInstall) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 	if !bytes.Contains(start.GetOperation().GetApply().GetManifests(), []byte("app:v2")) {
-		return i.clusters.handle(start)
+		return i.clusters.Handle(start)
 	}
 	i.canaryStarted <- struct{}{}
 	select {
@@ -127,8 +126,8 @@ func TestDatabaseFailover_KeepsRollbacksTokensAndSyncs(t *testing.T) {
 	i.expectAuditEntries("database.restored", 0)
 	i.expectAuditEntries("database.failover", 1)
 
-	connectFakeAgent(t, i.first, i.clusters.handle, "mall-3")
-	i.first.WaitFor("the new member is synced", func() bool { return i.clusters.get("mall-3", "app") != nil })
+	connectFakeAgent(t, i.first, i.clusters.Handle, "mall-3")
+	i.first.WaitFor("the new member is synced", func() bool { return i.clusters.Get("mall-3", "app") != nil })
 	waitForMembersBehind(t, i.first, "mall")
 	checkVersion(t, i.clusters, "mall-3", "v1")
 }
@@ -138,15 +137,15 @@ func TestDatabaseFailover_IsRestoreAfterLostDecision(t *testing.T) {
 	i := newReplicatedInstall(t)
 	result := i.failOverDuringCanary(func() { i.second.Token("lost") })
 
-	if !strings.Contains(result.Stderr, "the database was restored") || i.clusters.get("shop-1", "notes-v2") == nil {
+	if !strings.Contains(result.Stderr, "the database was restored") || i.clusters.Get("shop-1", "notes-v2") == nil {
 		t.Errorf("the rollback was not held back: %s", result.Stderr)
 	}
 	i.expectJoinToken(identity.TokenExpired)
 	i.expectAuditEntries("database.restored", 1)
 
-	connectFakeAgent(t, i.first, i.clusters.handle, "mall-3")
+	connectFakeAgent(t, i.first, i.clusters.Handle, "mall-3")
 	waitForMembersBehind(t, i.first, "mall", "mall-1 (unknown)", "mall-2 (unknown)", "mall-3")
-	if i.clusters.get("mall-3", "app") != nil {
+	if i.clusters.Get("mall-3", "app") != nil {
 		t.Error("the new member was synced")
 	}
 }

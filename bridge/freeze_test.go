@@ -20,10 +20,9 @@ import (
 func runKubectl(t *testing.T, b *bridgetest.Bridge, account, stdin string, arguments ...string) (stdout, stderr string,
 	exit *clouddriverv1.Exit) {
 	t.Helper()
-	plugin, secret := newPluginClient(t, b)
+	plugin := b.PluginClient()
 	r := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: account, Arguments: arguments,
 		Stdin: []byte(stdin), User: "ada"})
-	r.Header().Set("Authorization", "Bearer "+secret)
 	stream, err := plugin.Execute(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)

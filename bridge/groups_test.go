@@ -137,12 +137,11 @@ func TestGroupCommand_ResumesAfterInterruption(t *testing.T) {
 		_, body := b.Post(listGroupsPath, "{}")
 		return strings.Contains(body, "shop-1") && strings.Contains(body, "shop-2")
 	})
-	plugin, secret := newPluginClient(t, b)
+	plugin := b.PluginClient()
 	execute := func(ctx context.Context, resume string) *connect.ServerStreamForClient[clouddriverv1.ExecuteResponse] {
 		t.Helper()
 		r := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: "shops", Stdin: []byte(web), Resume: resume,
 			Arguments: []string{"apply", "-o", "json", "-f", "-"}})
-		r.Header().Set("Authorization", "Bearer "+secret)
 		stream, err := plugin.Execute(ctx, r)
 		if err != nil {
 			t.Fatal(err)

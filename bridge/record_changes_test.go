@@ -44,15 +44,16 @@ type recordedDesiredState struct {
 	Group string `json:"group"`
 	// MemberPrefix begins the name of an account that joins the group.
 	MemberPrefix string `json:"memberPrefix"`
-	// Writes are in the format of fakeClusters.sortedWrites.
+	// Writes are in the format of FakeClusters.SortedWrites.
 	Writes   []string `json:"writes"`
 	Outdated []string `json:"outdated"`
 }
 
 // recordChanges creates groups, deploys to them and freezes accounts. It saves what verifyChanges compares.
 func recordChanges(t *testing.T, b *bridgetest.Bridge, folder string) {
-	clusters := &fakeClusters{reject: rejectRecordedApply}
-	clusters.connect(t, b, "shop-1", "shop-2", "shop-3", "shop-test", "bank-1", "bank-2", "bank-3")
+	clusters := &bridgetest.FakeClusters{}
+	clusters.SetReject(rejectRecordedApply)
+	connectFakeAgent(t, b, clusters.Handle, "shop-1", "shop-2", "shop-3", "shop-test", "bank-1", "bank-2", "bank-3")
 	for _, definition := range []string{
 		`{"name":"shops","accounts":["shop-*"],"except":["shop-test"],"zones":["eu"],"labels":{"env":"prod"},` +
 			`"waves":[1,"60%"],"maximumFailures":1,"skipAbsent":true,"awaitAbsent":"5s","settle":"90s"}`,
@@ -132,15 +133,15 @@ func recordChanges(t *testing.T, b *bridgetest.Bridge, folder string) {
 }
 
 // rejectRecordedApply returns the failures that recordChanges provokes.
-func rejectRecordedApply(account, name string, dryRun bool) *linkv1.Failure {
+func rejectRecordedApply(w bridgetest.Write) *linkv1.Failure {
 	switch {
-	case name == "over-quota" && !dryRun && (account == "shop-3" || account == "bank-2"):
+	case w.Name == "over-quota" && !w.IsDryRun && (w.Account == "shop-3" || w.Account == "bank-2"):
 		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403,
 			Message: `configmaps "over-quota" is forbidden: exceeded quota: resources`}
-	case name == "x", name == "late" && !dryRun && account == "bank-2":
+	case w.Name == "x", w.Name == "late" && !w.IsDryRun && w.Account == "bank-2":
 		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Invalid", Code: 422,
 			Message: fmt.Sprintf("The Secret %q is invalid: patch: Invalid value: %q: illegal base64 data",
-				name, `{"data":{"other":"not base64"},"stringData":{"password":"`+plantedSecret+`"}}`)}
+				w.Name, `{"data":{"other":"not base64"},"stringData":{"password":"`+plantedSecret+`"}}`)}
 	}
 	return nil
 }
@@ -148,10 +149,9 @@ func rejectRecordedApply(account, name string, dryRun bool) *linkv1.Failure {
 // runCommand sends a command as Clouddriver's plugin does, and returns the command with the response filled in.
 func runCommand(t *testing.T, b *bridgetest.Bridge, c recordedCommand) recordedCommand {
 	t.Helper()
-	plugin, secret := newPluginClient(t, b)
+	plugin := b.PluginClient()
 	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: c.Account, Arguments: c.Arguments,
 		Stdin: []byte(c.Stdin), Resume: c.Resume, User: "ada", Execution: cmp.Or(c.Execution, "01JRECORDED")})
-	request.Header().Set("Authorization", "Bearer "+secret)
 	stream, err := plugin.Execute(t.Context(), request)
 	must.NoError(t, err)
 	defer func() { _ = stream.Close() }()

@@ -17,7 +17,7 @@ import (
 type rolloutScenario struct {
 	group        string
 	autoRollback bool
-	// denied is the argument of fakeObjects.deny during the rollout of v2.
+	// denied is the argument of FakeClusters.Deny during the rollout of v2.
 	denied               []string
 	state, rollbackState string
 	// versions holds the version that each member runs afterward.
@@ -39,9 +39,9 @@ func (s rolloutScenario) members() []string {
 
 // recordRollouts runs rolloutScenarios, and saves what verifyRollouts needs.
 func recordRollouts(t *testing.T, b *bridgetest.Bridge, folder string) {
-	clusters := &fakeObjects{Objects: map[string]kube.Object{}}
+	clusters := &bridgetest.FakeClusters{}
 	for _, s := range rolloutScenarios {
-		connectFakeAgent(t, b, clusters.handle, s.members()...)
+		connectFakeAgent(t, b, clusters.Handle, s.members()...)
 		definition := fmt.Sprintf(`{"name":%q,"accounts":["%[1]s-*"],"waves":[1,2],"autoRollback":%t,"substitute":true,`+
 			`"values":{"size":2,"debug":true,"city":"Köln"},"overrides":[{"labels":{"env":"prod"},"values":{"debug":false}},`+
 			`{"accounts":["%[1]s-2"],"values":{"size":7}}]}`, s.group, s.autoRollback)
@@ -50,7 +50,7 @@ func recordRollouts(t *testing.T, b *bridgetest.Bridge, folder string) {
 		if c := deployVersion(t, b, s.group, "v1"); c.ExitCode != 0 {
 			t.Fatalf("cannot deploy v1: %+v", c)
 		}
-		clusters.deny(s.denied...)
+		clusters.Deny(s.denied...)
 		c := deployVersion(t, b, s.group, "v2")
 		var list adminv1.ListRolloutsResponse
 		writeFile(t, filepath.Join(folder, s.group+"-rollout.json"),
@@ -64,9 +64,7 @@ func recordRollouts(t *testing.T, b *bridgetest.Bridge, folder string) {
 		writeFile(t, filepath.Join(folder, s.group+"-values.json"),
 			callAdmin(t, b, "ListGroupValues", fmt.Sprintf(`{"group":%q}`, s.group), &adminv1.ListGroupValuesResponse{}))
 	}
-	clusters.mu.Lock()
-	defer clusters.mu.Unlock()
-	writeJSON(t, filepath.Join(folder, "clusters.json"), clusters)
+	clusters.Edit(func(map[string]kube.Object) { writeJSON(t, filepath.Join(folder, "clusters.json"), clusters) })
 }
 
 // deployVersion applies a ConfigMap with placeholders, a Secret, a Deployment, and a ConfigMap that only this version
@@ -90,17 +88,17 @@ func encodePassword(version string) string {
 }
 
 // checkVersion fails the test unless a member has the objects of deployVersion with the member's own values.
-func checkVersion(t *testing.T, clusters *fakeObjects, member, version string) {
+func checkVersion(t *testing.T, clusters *bridgetest.FakeClusters, member, version string) {
 	t.Helper()
 	size := 2
 	if strings.HasSuffix(member, "-2") {
 		size = 7
 	}
 	got := [...]any{
-		clusters.get(member, "settings").NestedObject("data")["text"],
-		clusters.get(member, "login").NestedObject("data")["password"],
-		clusters.get(member, "app").NestedObject("spec", "template", "metadata", "labels")["version"],
-		clusters.get(member, "notes-v2") != nil,
+		clusters.Get(member, "settings").NestedObject("data")["text"],
+		clusters.Get(member, "login").NestedObject("data")["password"],
+		clusters.Get(member, "app").NestedObject("spec", "template", "metadata", "labels")["version"],
+		clusters.Get(member, "notes-v2") != nil,
 	}
 	want := [...]any{
 		fmt.Sprintf("%s %s %d false Köln", version, member, size), encodePassword(version), version, version == "v2",

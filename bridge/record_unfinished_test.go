@@ -35,13 +35,11 @@ const (
 
 // recordUnfinishedWork leaves a waiting rollback, a member that is behind and a checkpoint in the database.
 func recordUnfinishedWork(t *testing.T, b *bridgetest.Bridge, folder string) {
-	clusters := &fakeObjects{Objects: map[string]kube.Object{}}
+	clusters := &bridgetest.FakeClusters{}
 	recordWaitingRollback(t, b, clusters)
 	recordMemberBehind(t, b, clusters)
 	recordCheckpoint(t, b, clusters)
-	clusters.mu.Lock()
-	defer clusters.mu.Unlock()
-	writeJSON(t, filepath.Join(folder, unfinishedFile), clusters)
+	clusters.Edit(func(map[string]kube.Object) { writeJSON(t, filepath.Join(folder, unfinishedFile), clusters) })
 }
 
 // createGroup creates a group with one member in each wave, and with the values that checkVersion expects.
@@ -60,10 +58,10 @@ func requireDeploy(t *testing.T, b *bridgetest.Bridge, group, version string, ex
 	}
 }
 
-func recordWaitingRollback(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects) {
-	second := connectFakeAgent(t, b, clusters.handle, "pier-2")
+func recordWaitingRollback(t *testing.T, b *bridgetest.Bridge, clusters *bridgetest.FakeClusters) {
+	second := connectFakeAgent(t, b, clusters.Handle, "pier-2")
 	connectFakeAgent(t, b, func(start *linkv1.Start) (string, *linkv1.Failure) {
-		output, failure := clusters.handle(start)
+		output, failure := clusters.Handle(start)
 		if failure.GetReason() == "Forbidden" { // The last wave fails.
 			second.Disconnect()
 		}
@@ -71,14 +69,14 @@ func recordWaitingRollback(t *testing.T, b *bridgetest.Bridge, clusters *fakeObj
 	}, "pier-1", "pier-3")
 	createGroup(t, b, waitingGroup, `"autoRollback":true`)
 	requireDeploy(t, b, waitingGroup, "v1", 0)
-	clusters.deny("apply pier-3")
+	clusters.Deny("apply pier-3")
 	requireDeploy(t, b, waitingGroup, "v2", 1)
 	checkWaitingRollback(t, b, clusters)
 }
 
-func recordMemberBehind(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects) {
-	connectFakeAgent(t, b, clusters.handle, "quay-1", "quay-2")
-	third := connectFakeAgent(t, b, clusters.handle, "quay-3")
+func recordMemberBehind(t *testing.T, b *bridgetest.Bridge, clusters *bridgetest.FakeClusters) {
+	connectFakeAgent(t, b, clusters.Handle, "quay-1", "quay-2")
+	third := connectFakeAgent(t, b, clusters.Handle, "quay-3")
 	createGroup(t, b, behindGroup, `"skipAbsent":true,"awaitAbsent":"1s"`)
 	requireDeploy(t, b, behindGroup, "v1", 0)
 	third.Disconnect()
@@ -86,11 +84,11 @@ func recordMemberBehind(t *testing.T, b *bridgetest.Bridge, clusters *fakeObject
 	waitForMembersBehind(t, b, behindGroup, "quay-3")
 }
 
-func recordCheckpoint(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects) {
-	connectFakeAgent(t, b, clusters.handle, "yard-1", "yard-2", "yard-3")
+func recordCheckpoint(t *testing.T, b *bridgetest.Bridge, clusters *bridgetest.FakeClusters) {
+	connectFakeAgent(t, b, clusters.Handle, "yard-1", "yard-2", "yard-3")
 	createGroup(t, b, checkpointGroup, `"autoRollback":true`)
-	plugin, secret := newPluginClient(t, b)
-	saved, err := plugin.SaveTask(t.Context(), newPluginRequest(secret, &clouddriverv1.SaveTaskRequest{
+	plugin := b.PluginClient()
+	saved, err := plugin.SaveTask(t.Context(), connect.NewRequest(&clouddriverv1.SaveTaskRequest{
 		Task: checkpointTask, Holder: "first-clouddriver", Rollout: checkpointRollout, Checkpoint: []byte(checkpoint),
 	}))
 	if err != nil || !saved.Msg.GetResumable() {
@@ -99,7 +97,7 @@ func recordCheckpoint(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects)
 	end := driveRollout(t, b, &clouddriverv1.SyncTasksResponse_Claim{
 		Task: checkpointTask, Rollout: checkpointRollout, Checkpoint: []byte(checkpoint),
 	}, 2)
-	if end.GetPlan().GetWave() != 2 || clusters.get("yard-1", "crane") == nil {
+	if end.GetPlan().GetWave() != 2 || clusters.Get("yard-1", "crane") == nil {
 		t.Fatalf("the rollout did not reach its second wave: %v", end)
 	}
 }
@@ -109,7 +107,7 @@ func recordCheckpoint(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects)
 func driveRollout(t *testing.T, b *bridgetest.Bridge, task *clouddriverv1.SyncTasksResponse_Claim,
 	stopWave uint32) (last *clouddriverv1.RolloutResponse) {
 	t.Helper()
-	plugin, secret := newPluginClient(t, b)
+	plugin := b.PluginClient()
 	request := &clouddriverv1.RolloutRequest{
 		Id: task.GetRollout(), Task: task.GetTask(), AgeMs: task.GetAgeMs(), Recorded: task.GetRecorded(),
 		Account: checkpointGroup, Operation: "KubernetesDeployManifestOperation", User: "ada",
@@ -121,7 +119,7 @@ func driveRollout(t *testing.T, b *bridgetest.Bridge, task *clouddriverv1.SyncTa
 		request.Plans = append(request.Plans, &clouddriverv1.RolloutRequest_Plan{Member: member, Commands: []uint32{0}})
 	}
 	for {
-		stream, err := plugin.Rollout(t.Context(), newPluginRequest(secret, request))
+		stream, err := plugin.Rollout(t.Context(), connect.NewRequest(request))
 		must.NoError(t, err)
 		for stream.Receive() {
 			last = stream.Msg()
@@ -133,10 +131,4 @@ func driveRollout(t *testing.T, b *bridgetest.Bridge, task *clouddriverv1.SyncTa
 			return last
 		}
 	}
-}
-
-func newPluginRequest[T any](secret string, message *T) *connect.Request[T] {
-	request := connect.NewRequest(message)
-	request.Header().Set("Authorization", "Bearer "+secret)
-	return request
 }

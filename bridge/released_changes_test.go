@@ -19,7 +19,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // verifyChanges checks that the bridge reads everything that recordChanges stored.
@@ -163,21 +162,19 @@ func verifyDesiredState(t *testing.T, b *bridgetest.Bridge, install string) {
 	var want recordedDesiredState
 	readRecorded(t, install, "group-desired-state.json", &want)
 	// A sync applies only objects that some member still runs.
-	old := &fakeClusters{}
-	old.connect(t, b, want.MemberPrefix+"old")
+	old := &bridgetest.FakeClusters{}
+	connectFakeAgent(t, b, old.Handle, want.MemberPrefix+"old")
 	for _, write := range want.Writes {
 		if manifest, isApply := strings.CutPrefix(write, "apply "); isApply {
-			old.handle(&linkv1.Start{Account: want.MemberPrefix + "old", Operation: &linkv1.Operation{
-				Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: []byte(manifest)}},
-			}})
+			old.Apply(t, want.MemberPrefix+"old", manifest)
 		}
 	}
-	member, cluster := want.MemberPrefix+"new", &fakeClusters{}
-	cluster.connect(t, b, member)
+	member, cluster := want.MemberPrefix+"new", &bridgetest.FakeClusters{}
+	connectFakeAgent(t, b, cluster.Handle, member)
 	turnOffSoak(t, b, want.Group)
 	var response adminv1.SyncGroupResponse
 	callAdmin(t, b, "SyncGroup", fmt.Sprintf(`{"group":%q,"accounts":[%q]}`, want.Group, member), &response)
-	if got := cluster.sortedWrites(); !slices.Equal(got, want.Writes) {
+	if got := cluster.SortedWrites(); !slices.Equal(got, want.Writes) {
 		t.Errorf("synced:\ngot  %q\nwant %q\nresponse: %v", got, want.Writes, &response)
 	}
 	if !slices.Equal(response.GetOutdated(), want.Outdated) {

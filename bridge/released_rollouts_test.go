@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -19,10 +20,10 @@ func verifyRollouts(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install
 	// The database's clock is pinned while the bridge's clock runs, so v1 and v2 would appear to overlap. Move the
 	// rollouts of v1 back by an hour.
 	d.Exec(t, "UPDATE fairlead_group_change SET began = began - 3600000, seen = seen - 3600000 WHERE pipeline LIKE '%V1'")
-	clusters := &fakeObjects{}
+	clusters := &bridgetest.FakeClusters{}
 	readRecorded(t, install, "clusters.json", clusters)
 	for _, s := range rolloutScenarios {
-		connectFakeAgent(t, b, clusters.handle, s.members()...)
+		connectFakeAgent(t, b, clusters.Handle, s.members()...)
 		verifyValues(t, b, install, s.group)
 
 		var recorded, current adminv1.ListRolloutsResponse
@@ -34,7 +35,7 @@ func verifyRollouts(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install
 			checkVersion(t, clusters, member, s.versions[i])
 		}
 
-		clusters.setCreationTime(s.group, "notes-v2", recorded.GetRollouts()[0].GetUpdated().AsTime())
+		setCreationTime(clusters, s.group, "notes-v2", recorded.GetRollouts()[0].GetUpdated().AsTime())
 		var response adminv1.RollBackRolloutResponse
 		callAdmin(t, b, "RollBackRollout", request, &response)
 		if rollback := response.GetRollout().GetRollback(); rollback.GetState() != "complete" {
@@ -45,7 +46,7 @@ func verifyRollouts(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install
 		}
 
 		added := s.group + "-new"
-		connectFakeAgent(t, b, clusters.handle, added)
+		connectFakeAgent(t, b, clusters.Handle, added)
 		callAdmin(t, b, "SyncGroup", fmt.Sprintf(`{"group":%q,"accounts":[%q]}`, s.group, added),
 			&adminv1.SyncGroupResponse{})
 		checkVersion(t, clusters, added, "v1")
@@ -61,14 +62,14 @@ func verifyRollouts(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install
 
 // setCreationTime gives an object in a group's members the timestamp that an API server sets and the recorded fake
 // clusters lack. A rollback needs it to delete an object whose creation the agent did not confirm.
-func (f *fakeObjects) setCreationTime(group, name string, created time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for key, o := range f.Objects {
-		if strings.HasPrefix(key, group+"-") && o.Ref().Name == name {
-			o.NestedObject("metadata")["creationTimestamp"] = created.Format(time.RFC3339)
+func setCreationTime(clusters *bridgetest.FakeClusters, group, name string, created time.Time) {
+	clusters.Edit(func(objects map[string]kube.Object) {
+		for key, o := range objects {
+			if strings.HasPrefix(key, group+"-") && o.Ref().Name == name {
+				o.NestedObject("metadata")["creationTimestamp"] = created.Format(time.RFC3339)
+			}
 		}
-	}
+	})
 }
 
 // verifyValues compares the per-cluster values of a group.

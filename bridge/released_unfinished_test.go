@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"connectrpc.com/connect"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ import (
 
 // verifyUnfinishedWork checks that the bridge shows what recordUnfinishedWork left, and finishes it.
 func verifyUnfinishedWork(t *testing.T, b *bridgetest.Bridge, install string) {
-	clusters := &fakeObjects{}
+	clusters := &bridgetest.FakeClusters{}
 	readRecorded(t, install, unfinishedFile, clusters)
 	verifyCheckpoint(t, b, clusters)
 	verifyWaitingRollback(t, b, clusters)
@@ -22,23 +23,23 @@ func verifyUnfinishedWork(t *testing.T, b *bridgetest.Bridge, install string) {
 }
 
 // verifyCheckpoint claims the task as another Clouddriver, and completes its rollout from the checkpoint.
-func verifyCheckpoint(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects) {
-	connectFakeAgent(t, b, clusters.handle, "yard-1", "yard-2", "yard-3")
-	plugin, secret := newPluginClient(t, b)
+func verifyCheckpoint(t *testing.T, b *bridgetest.Bridge, clusters *bridgetest.FakeClusters) {
+	connectFakeAgent(t, b, clusters.Handle, "yard-1", "yard-2", "yard-3")
+	plugin := b.PluginClient()
 	response, err := plugin.SyncTasks(t.Context(),
-		newPluginRequest(secret, &clouddriverv1.SyncTasksRequest{Holder: "second-clouddriver", Claim: true}))
+		connect.NewRequest(&clouddriverv1.SyncTasksRequest{Holder: "second-clouddriver", Claim: true}))
 	must.NoError(t, err)
 	claimed := response.Msg.GetClaimed()
 	if len(claimed) != 1 || claimed[0].GetTask() != checkpointTask || claimed[0].GetRollout() != checkpointRollout ||
 		!claimed[0].GetRecorded() || string(claimed[0].GetCheckpoint()) != checkpoint {
 		t.Fatalf("claimed %v, want the recorded task with its checkpoint", claimed)
 	}
-	revision := func() any { return clusters.get("yard-1", "crane").NestedObject("metadata")["resourceVersion"] }
+	revision := func() any { return clusters.Get("yard-1", "crane").NestedObject("metadata")["resourceVersion"] }
 	before := revision()
 	if end := driveRollout(t, b, claimed[0], 0); end.GetResult() == nil || end.GetResult().GetError() != "" {
 		t.Errorf("the resumed rollout ended with %v", end)
 	}
-	if clusters.get("yard-2", "crane") == nil || clusters.get("yard-3", "crane") == nil {
+	if clusters.Get("yard-2", "crane") == nil || clusters.Get("yard-3", "crane") == nil {
 		t.Error("the resumed rollout did not reach the remaining members")
 	}
 	if revision() != before {
@@ -47,9 +48,9 @@ func verifyCheckpoint(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects)
 }
 
 // verifyWaitingRollback reconnects the member, and expects the rollback to resume without a command.
-func verifyWaitingRollback(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects) {
+func verifyWaitingRollback(t *testing.T, b *bridgetest.Bridge, clusters *bridgetest.FakeClusters) {
 	checkWaitingRollback(t, b, clusters)
-	connectFakeAgent(t, b, clusters.handle, "pier-1", "pier-2", "pier-3")
+	connectFakeAgent(t, b, clusters.Handle, "pier-1", "pier-2", "pier-3")
 	b.WaitFor("the waiting rollback is complete", func() bool {
 		return lastRollback(t, b, waitingGroup).GetState() == "complete"
 	})
@@ -58,7 +59,7 @@ func verifyWaitingRollback(t *testing.T, b *bridgetest.Bridge, clusters *fakeObj
 	}
 }
 
-func checkWaitingRollback(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects) {
+func checkWaitingRollback(t *testing.T, b *bridgetest.Bridge, clusters *bridgetest.FakeClusters) {
 	t.Helper()
 	if r := lastRollback(t, b, waitingGroup); r.GetState() != "incomplete" ||
 		!strings.Contains(r.GetSummary(), "1 waiting") {
@@ -82,8 +83,8 @@ func lastRollback(t *testing.T, b *bridgetest.Bridge, group string) *adminv1.Rol
 }
 
 // verifyMemberBehind checks that the member is behind until a user syncs it.
-func verifyMemberBehind(t *testing.T, b *bridgetest.Bridge, clusters *fakeObjects) {
-	connectFakeAgent(t, b, clusters.handle, "quay-1", "quay-2", "quay-3")
+func verifyMemberBehind(t *testing.T, b *bridgetest.Bridge, clusters *bridgetest.FakeClusters) {
+	connectFakeAgent(t, b, clusters.Handle, "quay-1", "quay-2", "quay-3")
 	waitForMembersBehind(t, b, behindGroup, "quay-3")
 	checkVersion(t, clusters, "quay-3", "v1")
 	callAdmin(t, b, "SyncGroup", fmt.Sprintf(`{"group":%q,"accounts":["quay-3"]}`, behindGroup),

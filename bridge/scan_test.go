@@ -2,7 +2,6 @@ package bridge_test
 
 import (
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv"
 	"google.golang.org/protobuf/types/known/structpb"
@@ -127,7 +125,7 @@ func TestScan_ImportsAccountsReportedByPlugin(t *testing.T) {
 	scan.Stored, scan.Configured, scan.Interval = []string{"take-*"}, []string{"own-*"}, time.Hour
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	plugin, secret := newPluginClient(t, b)
+	plugin := b.PluginClient()
 	notice := func(name string) *clouddriverv1.NoticeAccountResponse {
 		t.Helper()
 		return notifyAccountChanged(t, b, name)
@@ -177,7 +175,6 @@ func TestScan_ImportsAccountsReportedByPlugin(t *testing.T) {
 			m.Accounts = append(m.Accounts, account)
 		}
 		r := connect.NewRequest(m)
-		r.Header().Set("Authorization", "Bearer "+secret)
 		if _, err := plugin.ReportAccounts(t.Context(), r); err != nil {
 			t.Fatal(err)
 		}
@@ -196,26 +193,13 @@ func TestScan_ImportsAccountsReportedByPlugin(t *testing.T) {
 	}
 }
 
-// newPluginClient returns a client and the secret for calling the bridge as Clouddriver's plugin does.
-func newPluginClient(t *testing.T, b *bridgetest.Bridge) (plugin clouddriverv1connect.ClouddriverServiceClient,
-	secret string) {
-	t.Helper()
-	content, err := os.ReadFile(b.Config.Plugin.SecretFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return clouddriverv1connect.NewClouddriverServiceClient(http.DefaultClient, "http://"+b.Config.Plugin.Address,
-		connect.WithProtoJSON()), strings.TrimSpace(string(content))
-}
-
 // notifyAccountChanged notifies the bridge of a changed stored account, as the plugin does, and returns the response.
 func notifyAccountChanged(t *testing.T, b *bridgetest.Bridge,
 	name string) (response *clouddriverv1.NoticeAccountResponse) {
 	t.Helper()
-	plugin, secret := newPluginClient(t, b)
+	plugin := b.PluginClient()
 	b.WaitFor("the bridge accepts the notice", func() bool {
 		r := connect.NewRequest(&clouddriverv1.NoticeAccountRequest{Name: name, Fresh: true})
-		r.Header().Set("Authorization", "Bearer "+secret)
 		reply, err := plugin.NoticeAccount(t.Context(), r)
 		if err == nil {
 			response = reply.Msg
@@ -319,9 +303,8 @@ func TestReleaseAccount_ReturnsAccountToClouddriver(t *testing.T) {
 	agent.accept(agent.waitForAssignment("take-a"))
 	waitForAccountStatus(b, "take-a", `"ACTIVE"`)
 	capturedNames := func() []string { // Clouddriver must not serve these accounts itself.
-		plugin, secret := newPluginClient(t, b)
+		plugin := b.PluginClient()
 		r := connect.NewRequest(&clouddriverv1.WatchAccountsRequest{})
-		r.Header().Set("Authorization", "Bearer "+secret)
 		stream, err := plugin.WatchAccounts(t.Context(), r)
 		if err != nil {
 			t.Fatal(err)

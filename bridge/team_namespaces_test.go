@@ -89,12 +89,12 @@ const (
 
 func TestTeamRole_KubectlStaysInNamespaces(t *testing.T) {
 	t.Parallel()
-	f, clusters := newTeamFixture(t), &fakeClusters{manifests: map[string]string{}}
+	f, clusters := newTeamFixture(t), &bridgetest.FakeClusters{}
 	var requests sync.Map
 	f.connect(&linkv1.Account{Name: "team-a-1", Namespaces: []string{"shop"}},
 		func(start *linkv1.Start) (string, *linkv1.Failure) {
 			requests.Store(start.GetOperation().GetCaller().GetUser(), true)
-			return clusters.handle(start)
+			return clusters.Handle(start)
 		})
 	if code, body := setGroup(f.Bridge, "team-a-all", "team-a-*"); code != http.StatusOK {
 		t.Fatal(code, body)
@@ -141,14 +141,14 @@ func TestTeamRole_KubectlStaysInNamespaces(t *testing.T) {
 
 func TestTeamRole_OtherRoutesStayInNamespaces(t *testing.T) {
 	t.Parallel()
-	f, clusters := newTeamFixture(t), &fakeClusters{manifests: map[string]string{}}
+	f, clusters := newTeamFixture(t), &bridgetest.FakeClusters{}
 	var teamRequests sync.Map
 	f.connect(&linkv1.Account{Name: "team-a-1", OmitNamespaces: []string{"billing"}},
 		func(start *linkv1.Start) (string, *linkv1.Failure) {
 			if op := start.GetOperation(); op.GetCaller().GetUser() == "token "+f.team.id {
 				teamRequests.Store(op.String(), true)
 			}
-			return clusters.handle(start)
+			return clusters.Handle(start)
 		})
 	if code, body := setGroup(f.Bridge, "team-a-all", "team-a-*"); code != http.StatusOK {
 		t.Fatal(code, body)

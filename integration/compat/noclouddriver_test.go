@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -36,17 +35,9 @@ func (i *install) apply(ctx context.Context, manifest map[string]any) error {
 	if err != nil {
 		return err
 	}
-	secret, err := readSecret(i.Bridges[0].PluginSecretFile)
-	if err != nil {
-		return err
-	}
 	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: i.app.Account, Stdin: stdin,
 		Arguments: []string{"apply", "-o", "json", "-f", "-"}})
-	request.Header().Set("Authorization", "Bearer "+secret)
-	// Bridges restart during the test, so connections are not reused.
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	stream, err := clouddriverv1connect.NewClouddriverServiceClient(client, i.Bridges[0].Plugin,
-		connect.WithProtoJSON()).Execute(ctx, request)
+	stream, err := fakeplugin.NewClient(i.Bridges[0].Plugin, i.Bridges[0].PluginSecretFile).Execute(ctx, request)
 	if err != nil {
 		return err
 	}

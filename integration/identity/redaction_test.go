@@ -3,8 +3,6 @@ package identity
 import (
 	"encoding/base64"
 	"fmt"
-	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -12,10 +10,10 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -104,13 +102,9 @@ func TestRejectedSecret_ValuesReachNobody(t *testing.T) {
 // and returns its standard error.
 func (p *fixture) runAsPipeline(config map[string]any, command *clouddriverv1.ExecuteRequest) string {
 	p.t.Helper()
-	secret, err := os.ReadFile(p.env.Bridges[0].PluginSecretFile)
-	must.NoError(p.t, err)
-	client := clouddriverv1connect.NewClouddriverServiceClient(http.DefaultClient,
-		fmt.Sprint("http://", section(config, "plugin")["address"]), connect.WithProtoJSON())
-	request := connect.NewRequest(command)
-	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
-	stream, err := client.Execute(must.Context(p.t, waitTimeout), request)
+	client := fakeplugin.NewClient(fmt.Sprint("http://", section(config, "plugin")["address"]),
+		p.env.Bridges[0].PluginSecretFile)
+	stream, err := client.Execute(must.Context(p.t, waitTimeout), connect.NewRequest(command))
 	must.NoError(p.t, err)
 	defer func() { _ = stream.Close() }()
 	var stderr strings.Builder

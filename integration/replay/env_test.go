@@ -5,11 +5,8 @@ package replay
 import (
 	"context"
 	"encoding/json"
-	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/fairlead/fairlead/integration/replay/recording"
+	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -63,10 +61,8 @@ func newSuite(t *testing.T) *suite {
 		},
 	})}
 	bridge := s.env.Bridges[0]
-	secret, err := os.ReadFile(bridge.PluginSecretFile)
-	must.NoError(t, err)
-	s.plugin = clouddriverv1connect.NewClouddriverServiceClient(bearerClient(strings.TrimSpace(string(secret))),
-		bridge.Plugin, connect.WithProtoJSON())
+	s.plugin = fakeplugin.NewClient(bridge.Plugin, bridge.PluginSecretFile)
+	var err error
 	s.admin, err = bridge.AdminClient()
 	must.NoError(t, err)
 	for n := range s.env.Clusters {
@@ -76,14 +72,6 @@ func newSuite(t *testing.T) *suite {
 	}
 	s.createGroup(t)
 	return s
-}
-
-// bearerClient authenticates as the plugin does.
-type bearerClient string
-
-func (secret bearerClient) Do(request *http.Request) (*http.Response, error) {
-	request.Header.Set("Authorization", "Bearer "+string(secret))
-	return http.DefaultClient.Do(request)
 }
 
 func (s *suite) account(n int) string { return s.env.Clusters[n].Account }

@@ -3,6 +3,7 @@ package bridgetest
 import (
 	"context"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -18,7 +19,7 @@ func (b *Bridge) ReportAsFakePlugin(accounts []string, loaded ...string) {
 		must.NoError(b.t, protojson.Unmarshal([]byte(text), account))
 		report.Accounts = append(report.Accounts, account)
 	}
-	_, err := b.pluginClient().ReportBuiltInAccounts(b.t.Context(), newPluginRequest(b, report))
+	_, err := b.PluginClient().ReportBuiltInAccounts(b.t.Context(), connect.NewRequest(report))
 	must.NoError(b.t, err)
 }
 
@@ -26,7 +27,7 @@ func (b *Bridge) ReportAsFakePlugin(accounts []string, loaded ...string) {
 func (b *Bridge) ListAsFakePlugin() *clouddriverv1.WatchAccountsResponse {
 	b.t.Helper()
 	ctx, cancel := context.WithCancel(b.t.Context())
-	stream, err := b.pluginClient().WatchAccounts(ctx, newPluginRequest(b, &clouddriverv1.WatchAccountsRequest{}))
+	stream, err := b.PluginClient().WatchAccounts(ctx, connect.NewRequest(&clouddriverv1.WatchAccountsRequest{}))
 	must.NoError(b.t, err)
 	defer stream.Close()
 	defer cancel()

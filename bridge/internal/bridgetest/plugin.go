@@ -3,16 +3,24 @@ package bridgetest
 import (
 	"sync"
 
+	"connectrpc.com/connect"
+
 	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
+
+// PluginClient returns a client that calls the bridge as Clouddriver's plugin does.
+func (b *Bridge) PluginClient() clouddriverv1connect.ClouddriverServiceClient {
+	return fakeplugin.NewClient("http://"+b.Config.Plugin.Address, b.Config.Plugin.SecretFile)
+}
 
 // ConnectFakePlugin makes the bridge see a connected plugin until the test ends. The plugin reports nothing.
 func (b *Bridge) ConnectFakePlugin() {
 	b.t.Helper()
-	stream, err := b.pluginClient().WatchAccounts(b.t.Context(),
-		newPluginRequest(b, &clouddriverv1.WatchAccountsRequest{}))
+	stream, err := b.PluginClient().WatchAccounts(b.t.Context(),
+		connect.NewRequest(&clouddriverv1.WatchAccountsRequest{}))
 	must.NoError(b.t, err)
 	if !stream.Receive() {
 		b.t.Fatalf("no account list: %v", stream.Err())

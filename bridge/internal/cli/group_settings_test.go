@@ -90,7 +90,7 @@ func TestKubectl_InterruptedReadReportsNoChanges(t *testing.T) {
 	f.bridge.ConnectAgent(bridgetest.NewHello("agent", "shop-1")).HandleOperations(
 		func(start *linkv1.Start) (string, *linkv1.Failure) {
 			interrupt()
-			return f.handle(start)
+			return f.clusters.Handle(start)
 		})
 	f.await("account show shop-1", "CONNECTION     Connected")
 	o := newTerminalOptions(t)
@@ -108,7 +108,7 @@ func TestKubectl_IsRecordedWhenTheBridgeShutsDown(t *testing.T) {
 	t.Parallel()
 	f := newGroupFixture(t)
 	agent := f.bridge.ConnectAgent(bridgetest.NewHello("agent", "shop-1"))
-	agent.HandleOperations(f.handle)
+	agent.HandleOperations(f.clusters.Handle)
 	f.await("account show shop-1", "CONNECTION     Connected")
 	file := writeTempFile(t, "web.json", `{"apiVersion":"v1","kind":"Service","metadata":{"name":"web"}}
 {"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","generation":1},"spec":{"replicas":1}}`)

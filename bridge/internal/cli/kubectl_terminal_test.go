@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -37,7 +38,7 @@ func TestKubectl_ShowsWavesAndClustersOnlyInATerminal(t *testing.T) {
 	for isTerminal, want := range map[bool]string{
 		true: `(?s)Rollout \w+: sync by .*wave 1 of 1: 1 of 1 cluster done\nACCOUNT`, false: `^ACCOUNT`,
 	} {
-		f.applied.Delete("shop-2")
+		f.clusters.Edit(func(objects map[string]kube.Object) { delete(objects, "shop-2/web") })
 		expectMatch(t, "group sync quick --overwrite", isTerminal, want)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
-	"net/http"
 	"os"
 	"path"
 	"path/filepath"
@@ -21,7 +20,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
 
 const (
@@ -45,13 +43,9 @@ func useBridgeInMode(t *testing.T, dsn, mode string) *bridgetest.Bridge {
 // reportFakeSelfCheck sends the self-check of a fake plugin whose Clouddriver has the given cache.
 func reportFakeSelfCheck(t *testing.T, b *bridgetest.Bridge, cache string) {
 	t.Helper()
-	secret, err := os.ReadFile(b.Config.Plugin.SecretFile)
-	must.NoError(t, err)
 	request := connect.NewRequest(&clouddriverv1.GetStatusRequest{
 		SelfCheck: &clouddriverv1.SelfCheck{CommandsVerified: true, Cache: cache}})
-	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
-	_, err = clouddriverv1connect.NewClouddriverServiceClient(http.DefaultClient, "http://"+b.Config.Plugin.Address,
-		connect.WithProtoJSON()).GetStatus(t.Context(), request)
+	_, err := b.PluginClient().GetStatus(t.Context(), request)
 	must.NoError(t, err)
 }
 

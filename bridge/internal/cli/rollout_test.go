@@ -7,8 +7,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,15 +31,14 @@ type groupFixture struct {
 	t      *testing.T
 	bridge *bridgetest.Bridge
 	db     *storetest.DB
-	// healthy is the state of every Deployment. rejects makes every apply fail in its dry run.
-	healthy, rejects atomic.Bool
-	// applied has the manifest of each account.
-	applied sync.Map
+	// clusters runs the operations. Its pods are not ready until a test changes that.
+	clusters bridgetest.FakeClusters
 }
 
 func newGroupFixture(t *testing.T) *groupFixture {
 	t.Helper()
 	f := &groupFixture{t: t, db: storetest.Migrated(t)}
+	f.clusters.SetReady(func(string) bool { return false })
 	cfg := bridgetest.NewConfig(t, f.db.DSN)
 	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
 		{Name: "shops", Accounts: []string{"shop-*"}, Waves: []config.Wave{{Accounts: 1}}, ReadinessTimeout: time.Hour},
@@ -56,39 +53,10 @@ func newGroupFixture(t *testing.T) *groupFixture {
 
 func (f *groupFixture) connect(accounts ...string) {
 	f.t.Helper()
-	f.bridge.ConnectAgent(bridgetest.NewHello("agent-"+accounts[0], accounts...)).HandleOperations(f.handle)
+	f.bridge.ConnectAgent(bridgetest.NewHello("agent-"+accounts[0], accounts...)).HandleOperations(f.clusters.Handle)
 	for _, account := range accounts {
 		f.await("account show "+account, "CONNECTION     Connected")
 	}
-}
-
-func (f *groupFixture) handle(start *linkv1.Start) (string, *linkv1.Failure) {
-	op := start.GetOperation()
-	manifest := op.GetApply().GetManifests()
-	switch dryRun := op.GetRehearsal().GetOperation(); {
-	case dryRun != nil && f.rejects.Load():
-		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403,
-			Message: maliciousText}
-	case dryRun != nil:
-		manifest = dryRun.GetApply().GetManifests()
-	case manifest != nil:
-		f.applied.Store(start.GetAccount(), manifest)
-	default:
-		stored, _ := f.applied.Load(start.GetAccount())
-		manifest, _ = stored.([]byte)
-	}
-	var object map[string]any
-	if json.Unmarshal(manifest, &object) != nil {
-		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "NotFound", Code: 404}
-	}
-	ready := 0
-	if f.healthy.Load() {
-		ready = 1
-	}
-	object["status"] = map[string]int{"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1,
-		"readyReplicas": ready, "availableReplicas": ready}
-	live, _ := json.Marshal(object) // It was just parsed.
-	return string(live), nil
 }
 
 // deploy starts a rollout as "fairlead kubectl" does. The channel gets the command's error.
@@ -223,7 +191,7 @@ func TestGroupAbort_StopsRolloutUntilRedeploy(t *testing.T) {
 	f.await("group status shops", "still running")
 	awaitOutput, watched = f.watch()
 	awaitOutput("shop-1 progressing")
-	f.healthy.Store(true)
+	f.clusters.SetReady(nil)
 	awaitOutput("wave 2 of 2: 2 of 2 clusters done")
 	must.NoError(t, must.Receive(t, time.Minute, "the deploy", deployed))
 	must.NoError(t, must.Receive(t, time.Minute, "the watch", watched))
@@ -239,18 +207,21 @@ func TestGroupAbort_StopsRolloutUntilRedeploy(t *testing.T) {
 func TestGroupSync_FailsIfRolloutIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newGroupFixture(t)
-	f.healthy.Store(true)
+	f.clusters.SetReady(nil)
 	f.connect("shop-1")
 	must.NoError(t, must.Receive(t, time.Minute, "the deploy", f.deploy()))
 	f.connect("shop-2")
-	f.rejects.Store(true)
+	f.clusters.SetReject(func(bridgetest.Write) *linkv1.Failure {
+		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403,
+			Message: maliciousText}
+	})
 	for _, output := range []string{"table", "json"} {
 		expectOutput(t, "group sync shops -o "+output, cmdutil.ExitFailed, "sync failed", "nothing was changed",
 			"alert(1)")
 		expectOutput(t, "group sync shops --dry-run -o "+output, cmdutil.ExitFailed, "rejected the change")
 		expectOutput(t, "group show shops -o "+output, 0, "refused", "alert(1)")
 	}
-	f.rejects.Store(false)
+	f.clusters.SetReject(nil)
 	expectOutput(t, "group sync shops", 0, "shop-2 deployment/shop/web missing created")
 }
 

@@ -3,7 +3,6 @@ package console_test
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -72,14 +70,9 @@ func failPoll(t *testing.T, failure *linkv1.Failure) *httpClient {
 	operator := f.logIn(f.adminToken())
 	f.awaitPage(operator, "/console/accounts?state=connected", `data-key="prod"`)
 
-	secret, err := os.ReadFile(f.Config.Plugin.SecretFile)
-	must.NoError(t, err)
 	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: "prod", Poll: true,
 		Arguments: strings.Fields("-o json get pod")})
-	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
-	stream, err := clouddriverv1connect.NewClouddriverServiceClient(
-		&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://"+f.Config.Plugin.Address,
-		connect.WithProtoJSON()).Execute(t.Context(), request)
+	stream, err := f.PluginClient().Execute(t.Context(), request)
 	must.NoError(t, err)
 	defer stream.Close()
 	for stream.Receive() {

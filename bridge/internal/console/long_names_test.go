@@ -35,14 +35,14 @@ func newLongNamesFixture(t *testing.T) *fakeFleet {
 	c := bridgetest.NewConfig(t, d.DSN)
 	c.Name = longBridgeName
 	f := &fakeFleet{fixture: &fixture{t: t, db: d, Bridge: bridgetest.RunVersion(t, c, longVersion)},
-		group: longGroupName, deployments: map[string][]byte{}}
+		group: longGroupName}
 	f.WaitForReady()
 	f.ConnectFakePlugin()
 
 	members := []string{longMemberPrefix + "1", longMemberPrefix + "2", longMemberPrefix + "3"}
 	hello := bridgetest.NewHello(longAgentName, members...)
 	hello.Agent.Version = longVersion
-	f.ConnectAgent(hello).HandleOperations(f.handle)
+	f.ConnectAgent(hello).HandleOperations(f.clusters.Handle)
 	f.connectAgent(longAgentName+"2", strings.Replace(longVersion, "0.6", "0.3", 1),
 		map[string]string{longAccountName: "Unauthorized"}, longAccountName)
 	f.addDisconnectedAccount("old_"+longMemberPrefix, time.Hour)
@@ -54,7 +54,7 @@ func newLongNamesFixture(t *testing.T) *fakeFleet {
 	}
 	f.mustDeploy("first", manifest("1"))
 	f.mustDeploy("second", manifest(longVersion))
-	f.setDeployment(members[1], manifest("edited"))
+	f.clusters.Apply(t, members[1], manifest("edited"))
 	must.NoError(t, d.Open(t).CreateRollout(t.Context(), store.Rollout{ID: "running", Group: longGroupName,
 		Verb: "deploy", Target: "shop/ConfigMap " + longWorkloadName, Owner: "other", Bridge: longBridgeName,
 		State: "running", StartedWaveCount: 1, EncryptedCommand: []byte{},

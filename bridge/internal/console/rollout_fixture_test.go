@@ -2,27 +2,20 @@ package console_test
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"hash/crc32"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"testing"
 
 	"connectrpc.com/connect"
-	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // fakeFleet is a real bridge that runs real rollouts of the group "shops". A fake agent serves the members, each of
@@ -31,13 +24,8 @@ type fakeFleet struct {
 	*fixture
 
 	// group is the group that deploy changes.
-	group string
-
-	mu sync.Mutex
-	// deployments has the Deployment of each account.
-	deployments map[string][]byte
-	// isReady reports whether the pods in an account are ready with the given Deployment. Nil means that all are.
-	isReady func(account, deployment string) bool
+	group    string
+	clusters bridgetest.FakeClusters
 }
 
 // newFakeFleet creates the group with the given settings, which are JSON fields.
@@ -46,11 +34,10 @@ func newFakeFleet(t *testing.T, settings string, accounts ...string) *fakeFleet 
 	d := storetest.Migrated(t)
 	c := bridgetest.NewConfig(t, d.DSN)
 	c.Deck.URL = "https://spinnaker.example.com/"
-	f := &fakeFleet{fixture: &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}, group: "shops",
-		deployments: map[string][]byte{}}
+	f := &fakeFleet{fixture: &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}, group: "shops"}
 	f.WaitForReady()
 	f.ConnectFakePlugin()
-	f.ConnectAgent(bridgetest.NewHello("agent", accounts...)).HandleOperations(f.handle)
+	f.ConnectAgent(bridgetest.NewHello("agent", accounts...)).HandleOperations(f.clusters.Handle)
 	f.WaitFor("the accounts are connected", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Count(body, `"connected"`) == len(accounts)
@@ -68,59 +55,6 @@ func (f *fakeFleet) setGroup(settings string) {
 	}
 }
 
-func (f *fakeFleet) setReady(isReady func(account, deployment string) bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.isReady = isReady
-}
-
-func (f *fakeFleet) setDeployment(account, deployment string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.deployments[account] = []byte(deployment)
-}
-
-func (f *fakeFleet) handle(start *linkv1.Start) (string, *linkv1.Failure) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	account, op := start.GetAccount(), start.GetOperation()
-	isDryRun, content := op.GetRehearsal() != nil, f.deployments[account]
-	if isDryRun {
-		op = op.GetRehearsal().GetOperation()
-	}
-	var err error
-	switch {
-	case op.GetList() != nil:
-		return `{"kind":"List","items":[]}`, nil
-	case op.GetApply() != nil:
-		content = op.GetApply().GetManifests()
-	case content == nil:
-		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "NotFound", Code: 404}
-	case op.GetPatch() != nil:
-		content, err = jsonpatch.MergePatch(content, op.GetPatch().GetPatch())
-	}
-	object, decodeErr := kube.Decode(content)
-	if err := errors.Join(err, decodeErr); err != nil {
-		f.t.Errorf("the fake agent cannot run %v: %v", op, err)
-		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Invalid", Code: 422}
-	}
-	if !isDryRun {
-		f.deployments[account] = content
-	}
-	replicas := object.NestedObject("spec")["replicas"]
-	ready := replicas
-	if f.isReady != nil && !f.isReady(account, string(content)) {
-		ready = 0
-	}
-	metadata := object.NestedObject("metadata")
-	metadata["uid"], metadata["generation"] = account, 1
-	metadata["resourceVersion"] = fmt.Sprint(crc32.ChecksumIEEE(f.deployments[account]))
-	object["status"] = map[string]any{"observedGeneration": 1, "replicas": replicas, "updatedReplicas": replicas,
-		"readyReplicas": ready, "availableReplicas": ready}
-	live, _ := json.Marshal(object) // The object was just decoded.
-	return string(live), nil
-}
-
 func checkoutDeployment(version string, replicas int, memory string) string {
 	return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"checkout","namespace":"shop"},
  "spec":{"replicas":%d,"template":{"spec":{"containers":[{"name":"app","image":"registry.example.com/checkout:%s",
@@ -134,8 +68,6 @@ func executionOf(id string) string { return "01K8ZQ4T7M2XW9" + strings.ToUpper(i
 // channel receives the rollout's error message, which is empty after a success.
 func (f *fakeFleet) deploy(id, manifest string) <-chan string {
 	f.t.Helper()
-	secret, err := os.ReadFile(f.Config.Plugin.SecretFile)
-	must.NoError(f.t, err)
 	request := connect.NewRequest(&clouddriverv1.RolloutRequest{
 		Id: id, Account: f.group, Operation: "KubernetesDeployManifestOperation", User: "release@example.com",
 		Application: "checkout", Execution: executionOf(id) + ":stage:task", Task: id,
@@ -144,11 +76,7 @@ func (f *fakeFleet) deploy(id, manifest string) <-chan string {
 		},
 		Plans: []*clouddriverv1.RolloutRequest_Plan{{Commands: []uint32{0}}},
 	})
-	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
-	client := clouddriverv1connect.NewClouddriverServiceClient(
-		&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://"+f.Config.Plugin.Address,
-		connect.WithProtoJSON())
-	stream, err := client.Rollout(f.t.Context(), request)
+	stream, err := f.PluginClient().Rollout(f.t.Context(), request)
 	must.NoError(f.t, err)
 	for stream.Receive() && !stream.Msg().GetRecorded() {
 		if stream.Msg().GetEnd() != nil {

@@ -103,11 +103,11 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	f.mustDeploy("3b9d01c6e7f24a58", checkoutDeployment("2.3.9", 6, "512Mi"))
 	f.mustDeploy("a84f52e0c19b7d36", checkoutDeployment("2.4.0", 6, "512Mi"))
 	for _, account := range []string{"shop-us-07", "shop-us-12"} {
-		f.setDeployment(account, checkoutDeployment("2.4.0", 3, "512Mi"))
+		f.clusters.Apply(t, account, checkoutDeployment("2.4.0", 3, "512Mi"))
 	}
 	f.setGroup(`"waves":[{"accounts":["shop-canary-*"],"soak":"1s"},{"accounts":["shop-ap-*"]},
 		{"accounts":["shop-eu-*"],"maxConcurrent":4,"soak":"5m"}]`)
-	f.setReady(func(account, _ string) bool { return account < "shop-eu-11" })
+	f.clusters.SetReady(func(account string) bool { return account < "shop-eu-11" })
 	result := f.deploy(id, checkoutDeployment("2.4.1", 6, "768Mi"))
 
 	b := f.startBrowser(f.adminToken())
@@ -130,7 +130,7 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 		chromedp.KeyEvent(kb.Enter))
 	b.awaitText("#cluster", "shop-us-01", "has not changed the cluster")
 	b.do(chromedp.KeyEvent(kb.ArrowRight))
-	f.setReady(nil)
+	f.clusters.SetReady(nil)
 	b.awaitText("#wave-3", "18 soaking", "of 5m left")
 	b.awaitText("#cluster", "shop-us-01")
 	if !evaluate[bool](b, `document.activeElement.title.startsWith("shop-us-02")`) {
@@ -173,14 +173,14 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	manager.expectPage("GET", path+"/abort", http.StatusOK, "Nothing to abort", "!<form")
 
 	// One cluster has a newer change, and another one stays unready, so the rollback outlasts its request.
-	f.setDeployment("shop-ap-03", checkoutDeployment("2.5.0", 6, "768Mi"))
-	f.setReady(func(account, _ string) bool { return account != "shop-eu-01" })
+	f.clusters.Apply(t, "shop-ap-03", checkoutDeployment("2.5.0", 6, "768Mi"))
+	f.clusters.SetReady(func(account string) bool { return account != "shop-eu-01" })
 	manager.expectPage("GET", path+"/rollback", http.StatusOK, "27 of 28 changed clusters would be restored",
 		"Would be skipped", "shop-ap-03", "Roll back anyway")
 	manager.expectPage("POST", path+"/rollback partial=1", http.StatusOK, "Rolling back", "Abort rollback")
 	b.awaitText("#rollback", "26 of 28 changed clusters restored", "shop-eu-01 Restoring")
 	viewer.expectPage("GET", path, http.StatusOK, "rolling back", "!Abort rollback")
-	f.setReady(nil)
+	f.clusters.SetReady(nil)
 	b.awaitText("#rollback", "incomplete: 27 of 28", "Skipped deployment/shop/checkout in 1 cluster",
 		"Restored deployment/shop/checkout in 27 clusters", "never overwrites a newer change")
 	b.awaitText(".actions", "Retry rollback")

@@ -66,8 +66,7 @@ func Start(t testing.TB, opts Options) *Plugin {
 		opts.Inspect = Cluster{}.Inspect
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &Plugin{opts: opts, cancel: cancel, client: clouddriverv1connect.NewClouddriverServiceClient(
-		secretClient{opts.SecretFile}, "http://"+opts.Address, connect.WithProtoJSON())}
+	p := &Plugin{opts: opts, cancel: cancel, client: NewClient("http://"+opts.Address, opts.SecretFile)}
 	t.Cleanup(p.Stop)
 	for _, account := range opts.Configured {
 		p.configured = append(p.configured, toStruct(t, account))
@@ -211,6 +210,11 @@ func (p *Plugin) serveInspections(ctx context.Context) {
 		// Ignore errors, because the bridge reports a missing result itself.
 		_, _ = p.client.ReportInspection(ctx, connect.NewRequest(result))
 	}
+}
+
+// NewClient returns a client that calls the plugin endpoint at baseURL as the plugin does.
+func NewClient(baseURL, secretFile string) clouddriverv1connect.ClouddriverServiceClient {
+	return clouddriverv1connect.NewClouddriverServiceClient(secretClient{secretFile}, baseURL, connect.WithProtoJSON())
 }
 
 // secretClient authenticates each request with the current shared secret, and leaves no idle connection.
