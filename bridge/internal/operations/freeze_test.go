@@ -23,6 +23,8 @@ import (
 type fakeFreezeStore struct {
 	list        []store.Freeze
 	unavailable bool
+	// writeErr makes only the writes fail.
+	writeErr error
 }
 
 func (f *fakeFreezeStore) Freezes(context.Context) ([]store.Freeze, error) {
@@ -34,12 +36,12 @@ func (f *fakeFreezeStore) Freezes(context.Context) ([]store.Freeze, error) {
 
 func (f *fakeFreezeStore) PutFreezes(_ context.Context, list []store.Freeze) error {
 	f.list = append(f.list, list...)
-	return nil
+	return f.writeErr
 }
 
 func (f *fakeFreezeStore) DeleteFreezes(context.Context, []string) error {
 	f.list = nil
-	return nil
+	return f.writeErr
 }
 
 func newFreeze(pattern string, remaining time.Duration) store.Freeze {
@@ -86,6 +88,10 @@ func TestFreezes_SurviveDatabaseOutageAndExpire(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectFrozen("prod-eu", false)
+		database.writeErr = errors.New("read-only")
+		if f.Put(t.Context(), nil) == nil || f.Delete(t.Context(), nil) == nil {
+			t.Error("a failed write was reported as successful")
+		}
 	})
 }
 
@@ -147,10 +153,15 @@ func testFrozenAccount(t *testing.T, d *storetest.DB) {
 	a := w.connect("s", "i", "a", "b")
 	apply := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
 		Manifests: []byte(`{"kind":"Secret","metadata":{"name":"s"},"stringData":{"password":"hunter2"}}`)}}}
-	r := must.Receive(t, waitTimeout, "the change", w.runAsync(t.Context(), "a", apply, asMutation, io.Discard))
+	groups := &CountingRunner{Router: w.Router}
+	guard := FreezeGuard{GroupRunner: groups, Router: w.Router, Freezes: freezes}
+	outcome, err := guard.Run(must.Context(t, waitTimeout), "a", apply, asMutation, io.Discard)
 	var retryable interface{ NotStarted() bool }
-	if frozen := (*FrozenError)(nil); !errors.As(r.err, &frozen) || errors.As(r.err, &retryable) {
-		t.Fatalf("%v, %#v: Clouddriver would try it again", r.outcome, r.err)
+	if frozen := (*FrozenError)(nil); !errors.As(err, &frozen) || errors.As(err, &retryable) {
+		t.Fatalf("%v, %#v: Clouddriver would try it again", outcome, err)
+	}
+	if groups.Count() != 0 {
+		t.Error("the change reached the group runner, which would change the members of a frozen group")
 	}
 	dryRun := &linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{
 		Rehearsal: &linkv1.Rehearsal{Operation: apply}}}
@@ -158,16 +169,25 @@ func testFrozenAccount(t *testing.T, d *storetest.DB) {
 		w.runAsync(t.Context(), "a", dryRun, asRead, io.Discard)); r.err == nil {
 		t.Error("the dry run was not rejected, so a group would change other accounts first")
 	}
-	for account, mutation := range map[string]bool{"a": false, "b": true} {
-		ended := w.runAsync(t.Context(), account, newGet("x"), call.Options{IsMutation: mutation}, io.Discard)
+	for _, allowed := range []struct {
+		account string
+		op      *linkv1.Operation
+		opts    call.Options
+	}{
+		{"a", newGet("x"), asRead},
+		{"b", newGet("x"), asMutation},
+		{"a", newGet("x"), call.Options{IsMutation: true, IgnoresFreeze: true}},
+		{"a", dryRun, call.Options{IsPreview: true}},
+	} {
+		ended := w.runAsync(t.Context(), allowed.account, allowed.op, allowed.opts, io.Discard)
 		id, _ := a.expectStart("an allowed operation")
 		a.sendOutcome(id, doneOutcome())
 		if r := must.Receive(t, waitTimeout, "an allowed operation", ended); r.err != nil {
-			t.Error(account, r.err)
+			t.Error(allowed, r.err)
 		}
 	}
 	must.Eventually(t, waitTimeout, "the operations are in the history", func() bool {
-		return d.CountRows(t, "fairlead_operation", "TRUE") == 4
+		return d.CountRows(t, "fairlead_operation", "TRUE") == 6
 	})
 	list, err := w.store.Operations(t.Context(), store.OperationFilter{Outcome: "refused", Verb: "apply", Limit: 10})
 	if err != nil || len(list) != 1 || list[0].Target != "Secret s" || !list[0].Mutation ||

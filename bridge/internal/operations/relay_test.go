@@ -1,12 +1,14 @@
 package operations
 
 import (
+	"errors"
 	"io"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -17,8 +19,7 @@ func testTakeOverRelayedOperation(t *testing.T, d *storetest.DB) {
 	for id, isRelayClosed := range map[string]bool{"of a killed peer": true, "of a frozen peer": false} {
 		relay, err := w.OpenRelay("s")
 		must.NoError(t, err)
-		must.NoError(t, relay.HandleFrame(&linkv1.OperationDown{Id: id, Frame: &linkv1.OperationDown_Start{
-			Start: &linkv1.Start{Account: "a", Operation: newGet("x"), Mutation: true}}}))
+		must.NoError(t, relay.HandleFrame(newStartFrame(id, "a")))
 		agent.expectStart("the peer's operation")
 		if isRelayClosed {
 			relay.Close()
@@ -28,6 +29,78 @@ func testTakeOverRelayedOperation(t *testing.T, d *storetest.DB) {
 		agent.sendOutcome(id, doneOutcome())
 		if r := must.Receive(t, waitTimeout, "the result", ended); r.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 			t.Errorf("operation %s: %v, %v", id, r.outcome, r.err)
+		}
+	}
+}
+
+func newStartFrame(id, account string) *linkv1.OperationDown {
+	return &linkv1.OperationDown{Id: id, Frame: &linkv1.OperationDown_Start{
+		Start: &linkv1.Start{Account: account, Operation: newGet("x"), Mutation: true}}}
+}
+
+func testRelayForwardsOnlyPeerOperations(t *testing.T, d *storetest.DB) {
+	invariant.AtMostOnce(t)
+	w := newFixture(t, d, time.Hour)
+	agent := w.connect("s", "i", "a")
+	relay, err := w.OpenRelay("s")
+	must.NoError(t, err)
+	own := w.runAsync(t.Context(), "a", newGet("x"), asMutation, io.Discard)
+	ownID, _ := agent.expectStart("this bridge's operation")
+	for _, id := range []string{"", ownID} {
+		if relay.HandleFrame(newStartFrame(id, "a")) == nil {
+			t.Errorf("the peer can use the operation ID %q", id)
+		}
+	}
+	agent.sendOutcome(ownID, doneOutcome())
+	must.Receive(t, waitTimeout, "this bridge's operation", own)
+	must.NoError(t, relay.HandleFrame(&linkv1.OperationDown{Id: "never forwarded",
+		Frame: &linkv1.OperationDown_Received{Received: &linkv1.Received{}}}))
+	if frame := agent.NextFrame(); frame != nil {
+		t.Fatalf("the agent got %v", frame)
+	}
+
+	for account, isServed := range map[string]bool{"a": true, "b": false} {
+		must.NoError(t, relay.HandleFrame(newStartFrame(account, account)))
+		if _, start := agent.expectStart("the peer's operation"); (start.GetOperation() != nil) != isServed {
+			t.Errorf("account %s: the agent of account a got %v", account, start)
+		}
+		writes := w.WriteCount(account)
+		agent.send(&linkv1.OperationUp{Id: account, Frame: &linkv1.OperationUp_Outcome{Outcome: doneOutcome()}})
+		if message, _ := relay.NextMessage(); message == nil || w.WriteCount(account) == writes {
+			t.Errorf("account %s: the outcome was not both forwarded and counted: %v", account, message)
+		}
+	}
+
+	for range maxRelayFrames {
+		must.NoError(t, relay.HandleFrame(newStartFrame("queued", "a")))
+	}
+	if err := relay.HandleFrame(newStartFrame("queued", "a")); !errors.Is(err, ErrSlowPeer) {
+		t.Errorf("full frame queue: got %v, want ErrSlowPeer", err)
+	}
+	agent.sendOutput("queued", 0, make([]byte, maxRelayOutputBytes+1))
+	if _, err := relay.NextMessage(); !errors.Is(err, ErrSlowPeer) {
+		t.Errorf("full output queue: got %v, want ErrSlowPeer", err)
+	}
+}
+
+func testRelayReturnsOperations(t *testing.T, d *storetest.DB) {
+	invariant.AtMostOnce(t)
+	w := newFixture(t, d, time.Hour)
+	for session, end := range map[string]func(string){"draining": w.Drain, "closed": w.CloseStream} {
+		agent := w.connect(session, session, "a")
+		relay, err := w.OpenRelay(session)
+		must.NoError(t, err)
+		end(session)
+		if _, err := w.OpenRelay(session); !errors.Is(err, ErrNoSession) {
+			t.Errorf("new relay to a %s session: got %v, want ErrNoSession", session, err)
+		}
+
+		must.NoError(t, relay.HandleFrame(newStartFrame("late", "a")))
+		if frame := agent.NextFrame(); frame != nil {
+			t.Errorf("the %s session got %v", session, frame)
+		}
+		if message, _ := relay.NextMessage(); message == nil || message.ReturnedOperationID != "late" {
+			t.Errorf("%s session: the peer got %v, want its operation", session, message)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 func TestRouter_WithDatabase(t *testing.T) {
@@ -39,6 +40,10 @@ func TestRouter_WithDatabase(t *testing.T) {
 		{"history records user, target and outcome but no manifest content", testHistoryRows},
 		{"history omits repeated reads", testRepeatedReadIsNotRecorded},
 		{"frozen account rejects and records mutations but serves reads", testFrozenAccount},
+		{"caller gets no Secret value", testOutcomeOmitsSecretValues},
+		{"oversized or duplicate operation is not sent", testUnsendableOperation},
+		{"relay forwards only the operations of its peer", testRelayForwardsOnlyPeerOperations},
+		{"relay returns the operations that it cannot forward", testRelayReturnsOperations},
 		{"invalid history row does not block other rows", testInvalidRow},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -121,6 +126,28 @@ func testUnknownAccount(t *testing.T, d *storetest.DB) {
 	must.NoError(t, err)
 	if _, err := starting.Run(t.Context(), "a", newGet("x"), asMutation, io.Discard); !errors.Is(err, errLoading) {
 		t.Errorf("before the accounts are loaded: got %v", err)
+	}
+}
+
+func testUnsendableOperation(t *testing.T, d *storetest.DB) {
+	invariant.AtMostOnce(t)
+	w := newFixture(t, d, time.Hour)
+	a := w.connect("s", "i", "a")
+	ctx, opts := must.Context(t, waitTimeout), call.Options{IsMutation: true, OperationID: "once"}
+	outcome, err := w.Run(ctx, "a", newApply(strings.Repeat("x", maxOperationBytes)), opts, io.Discard)
+	if failures := outcome.GetFailures(); len(failures) != 1 || failures[0].GetCause() != linkv1.Failure_CAUSE_CLIENT {
+		t.Fatalf("oversized operation: got %v, %v", outcome, err)
+	}
+
+	first := w.runAsync(ctx, "a", newGet("x"), opts, io.Discard)
+	a.expectStart("the first operation")
+	if _, err := w.Run(ctx, "a", newGet("x"), opts, io.Discard); !errors.Is(err, link.ErrDuplicate) {
+		t.Errorf("duplicate ID: got %v, want ErrDuplicate", err)
+	}
+	a.sendOutcome("once", doneOutcome())
+	must.NoError(t, must.Receive(t, waitTimeout, "the first operation", first).err)
+	if got := w.WriteCount("a"); got == 0 {
+		t.Error("the mutation was not counted, so prefetched reads would stay valid")
 	}
 }
 

@@ -3,6 +3,7 @@ package operations
 import (
 	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -66,6 +67,39 @@ func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 	for source, got := range map[string][]string{"stored": stored, "listed": listed} {
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("%s reasons are %q, want %q", source, got, want)
+		}
+	}
+}
+
+func testOutcomeOmitsSecretValues(t *testing.T, d *storetest.DB) {
+	const message = "the policy rejects hunter2-password"
+	w := newFixture(t, d, 0)
+	agent := w.connect("s", "i", "a")
+	for kind, keepsValue := range map[string]bool{"Secret": false, "ConfigMap": true} {
+		op := newApply(`{"kind":"` + kind + `","data":{"password":"hunter2-password"}}`)
+		for _, outcome := range []*linkv1.Outcome{
+			{Failures: []*linkv1.Failure{{Message: message}}}, {Warnings: []string{message}}, {Notes: []string{message}},
+		} {
+			outcome.State = linkv1.Outcome_STATE_DONE
+			ended := w.runAsync(t.Context(), "a", op, asMutation, io.Discard)
+			id, _ := agent.expectStart("the operation")
+			agent.sendOutcome(id, outcome)
+			got := must.Receive(t, waitTimeout, "the operation", ended).outcome.String()
+			if strings.Contains(got, "hunter2") != keepsValue || !strings.Contains(got, "the policy rejects") {
+				t.Errorf("%s: the caller got %s", kind, got)
+			}
+		}
+	}
+}
+
+func TestStripManifestExcerpt_RemovesQuotedPayloads(t *testing.T) {
+	for _, message := range []string{
+		`unable to parse "hunter2": invalid JSON`,
+		"error found in #10 byte of ...|hunter2|...",
+		"error when applying patch:\nhunter2\nfor: conflict",
+	} {
+		if got := stripManifestExcerpt(message); strings.Contains(got, "hunter2") {
+			t.Errorf("got %q, which quotes the payload", got)
 		}
 	}
 }

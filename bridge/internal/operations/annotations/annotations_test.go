@@ -2,6 +2,7 @@ package annotations
 
 import (
 	"context"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -49,6 +50,8 @@ func TestGuard_RejectsOnlyInvalidAnnotations(t *testing.T) {
 			args: jsonPatch + `[{"op":"add","path":"/metadata/annotations/fairlead.io~1wait","value":"yes"}]`},
 		"JSON patch of all annotations": {want: badWait,
 			args: jsonPatch + `[{"op":"replace","path":"/metadata/annotations","value":{"fairlead.io/wait":"yes"}}]`},
+		"JSON patch of the metadata": {want: badWait,
+			args: jsonPatch + `[{"op":"replace","path":"/metadata","value":{"annotations":{"fairlead.io/wait":"yes"}}}]`},
 		"JSON removal": {args: jsonPatch + `[{"op":"remove","path":"/metadata/annotations/fairlead.io~1wiat"}]`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -63,6 +66,10 @@ func TestGuard_RejectsOnlyInvalidAnnotations(t *testing.T) {
 			if !strings.Contains(message, c.want) || (message == "") != (c.want == "") ||
 				(next.calls == 1) != (c.want == "") {
 				t.Errorf("got %q and %d operations, want %q", message, next.calls, c.want)
+			}
+			isInvalid := c.want != "" || c.resume != ""
+			if err := errors.Join(ValidateOperations(op), RejectVerification(op)); (err != nil) != isInvalid {
+				t.Errorf("the validation without a runner returned %v", err)
 			}
 		})
 	}

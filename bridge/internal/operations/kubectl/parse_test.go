@@ -212,6 +212,13 @@ func TestParse_RejectsUnsupportedInput(t *testing.T) {
 		{"delete pod/a --cascade=never", "", "invalid cascade value (never)"},
 		{"delete pod/a --grace-period=soon", "", `invalid argument "soon"`},
 		{"delete pod --all", "", "unknown flag: --all"},
+		{"delete pod/a/b", "", "resource/name form"},
+		{"delete pod a\x00b", "", "not a valid kind or name"},
+		{"delete pod a -n a\x00b", "", "control characters"},
+		{"create -o json -f - --frobnicate", manifest, "unknown flag"},
+		{"rollout undo deployment/web --frobnicate", "", "unknown flag"},
+		{"top pod --frobnicate", "", "unknown flag"},
+		{"top pod a/b", "", "invalid pod name"},
 		{"delete pod/a --force", "", "unknown flag: --force"},
 	} {
 		t.Run(test.line, func(t *testing.T) {
