@@ -90,6 +90,11 @@ func TestExecute_ReportsFailuresAsExitCodes(t *testing.T) {
 			t.Errorf("%s: %+v", test.line, x)
 		}
 	}
+	resumed := executeRequest("a", "delete", "pod", "absent")
+	resumed["resume"] = "token"
+	if x := e.execute(resumed); x.exit != "code=1 killed=<nil>" {
+		t.Errorf("Clouddriver would repeat a command that an earlier attempt has started: %+v", x)
+	}
 }
 
 func TestExecute_ReportsUnknownAccount(t *testing.T) {

@@ -6,10 +6,13 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/internal/httplimits/httplimitstest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -80,6 +83,70 @@ func TestSecret_ReplacementTakesEffectImmediately(t *testing.T) {
 	if got := e.send(e.newRequest(t.Context(), "POST", "GetStatus", "application/json",
 		[]byte("{}"))).StatusCode; got != 200 {
 		t.Errorf("new secret: %d", got)
+	}
+	must.NoError(t, os.Chmod(e.secretFile, 0o644))
+	if got := e.send(e.newRequest(t.Context(), "POST", "GetStatus", "application/json",
+		[]byte("{}"))).StatusCode; got != http.StatusServiceUnavailable {
+		t.Errorf("secret that every user can read: %d", got)
+	}
+}
+
+func TestUnavailableHandler_AuthenticatesBeforeItExplains(t *testing.T) {
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+	handler, err := NewUnavailableHandler("127.0.0.1:0", e.secretFile, io.EOF, slog.New(slog.DiscardHandler))
+	must.NoError(t, err)
+	for suffix, want := range map[string]int{"": http.StatusServiceUnavailable, "x": http.StatusUnauthorized} {
+		r, response := e.newRequest(t.Context(), "POST", "GetStatus", "application/json", nil), httptest.NewRecorder()
+		r.Header.Set("Authorization", r.Header.Get("Authorization")+suffix)
+		handler.ServeHTTP(response, r)
+		if response.Code != want {
+			t.Errorf("secret with the suffix %q: got status %d, want %d", suffix, response.Code, want)
+		}
+	}
+}
+
+func TestServer_RejectsInvalidAndFailedCalls(t *testing.T) {
+	const invalid, unavailable = http.StatusBadRequest, http.StatusServiceUnavailable
+	for _, c := range []struct {
+		procedure, body string
+		status          int
+	}{
+		{"SaveTask", `{"holder":"h","rollout":"r"}`, invalid},
+		{"SaveTask", `{"task":"t","rollout":"r"}`, invalid},
+		{"SaveTask", `{"task":"t","holder":"h"}`, invalid},
+		{"SyncTasks", `{}`, invalid},
+		{"SyncTasks", `{"holder":"h","finished":[""]}`, invalid},
+		{"ReportRoleSync", `{}`, invalid},
+		{"ReportStage", `{}`, invalid},
+		{"ReportStage", `{"rolloutId":"r"}`, unavailable},
+		{"ListOverdueStages", `{}`, unavailable},
+		{"ReportBuiltInAccounts", `{}`, invalid},
+		{"ReportBuiltInAccounts", `{"replica":"r"}`, unavailable},
+	} {
+		response := serveGroups(t, &fakeGroups{err: io.EOF}, func(e *testEndpoint) *http.Request {
+			return e.newRequest(t.Context(), "POST", c.procedure, "application/json", []byte(c.body))
+		})
+		if response.Code != c.status {
+			t.Errorf("%s %s: got status %d, want %d", c.procedure, c.body, response.Code, c.status)
+		}
+	}
+	if _, err := responseOrUnavailable(new(int), io.EOF); connect.CodeOf(err) != connect.CodeUnavailable {
+		t.Errorf("a store error became %v", err)
+	}
+}
+
+func TestServer_StartsNothingWithoutOperationSlot(t *testing.T) {
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+	s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
+	s.operationSlots = nil
+	for procedure, c := range map[string]struct{ field, code string }{
+		"Execute": {"account", "resource_exhausted"}, "Rollout": {"id", "unavailable"},
+	} {
+		response := httptest.NewRecorder()
+		s.Handler().ServeHTTP(response, e.newStreamRequest(t.Context(), procedure, map[string]any{c.field: "a"}))
+		if f := readFrame(t, response.Body); f.Error == nil || f.Error.Code != c.code {
+			t.Errorf("%s: got %+v, want the code %s", procedure, f, c.code)
+		}
 	}
 }
 

@@ -48,6 +48,14 @@ func (g *fakeGroups) MarkTasksPolled(_ context.Context, tasks []string) error {
 	return g.err
 }
 
+func (g *fakeGroups) ReportStage(context.Context, *clouddriverv1.ReportStageRequest) error {
+	return g.err
+}
+
+func (g *fakeGroups) ListOverdueStages(context.Context) (*clouddriverv1.ListOverdueStagesResponse, error) {
+	return &clouddriverv1.ListOverdueStagesResponse{}, g.err
+}
+
 // serveGroups sends one request to a server without a network.
 func serveGroups(t *testing.T, groups GroupRunner,
 	request func(*testEndpoint) *http.Request) *httptest.ResponseRecorder {

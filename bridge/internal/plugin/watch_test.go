@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http/httptest"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -13,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -40,6 +43,21 @@ func TestWatchAccounts_SendsInitialListAndChanges(t *testing.T) {
 	if third := readFrame(t, response.Body); third.Revision != first.Revision {
 		t.Errorf("the same list has the revisions %s and %s", first.Revision, third.Revision)
 	}
+}
+
+func TestWatchAccounts_IsIncompleteUntilDatabaseIsVerified(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+		s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
+		for _, isRight := range []bool{false, true} {
+			s.opts.UsesRightDatabase = func(context.Context) bool { return isRight }
+			response := httptest.NewRecorder()
+			s.Handler().ServeHTTP(response, e.newStreamRequest(must.Context(t, time.Second), "WatchAccounts", struct{}{}))
+			if f := readFrame(t, response.Body); f.end || f.Complete != isRight {
+				t.Errorf("right database %t: got %+v", isRight, f)
+			}
+		}
+	})
 }
 
 func TestWatchAccounts_OmitsUnchangedListIfSupported(t *testing.T) {
