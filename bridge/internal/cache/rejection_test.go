@@ -72,6 +72,12 @@ func testInvalidBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		{deleteRowChange(podKey(long)), "too long"},
 		{putLinkChange(podKey("p"), podKey(long)), "too long"},
 		{putLinkChange(podKey("p"), newKey(longKind, "", "x")), longKindReason},
+		{putLinkChange(podKey(long), podKey("p")), "too long"},
+		{putLinkChange(newKey("pod; DROP", "web", "p"), podKey("p")), "is not a valid kind"},
+		{putLinkChange(podKey("p"), newKey("pod; DROP", "web", "p")), "is not a valid kind"},
+		{edit(`"service":[]`, `"service":[7]`), "not a string"},
+		{edit(`"metadata":{`, `"metadata":{"creationTimestamp":7,`), "not a string"},
+		{edit(`"metadata":{"name":"p"`, `"metadata":{"name":7`), "not a string"},
 		{&linkv1.Change{}, "not supported by this bridge"},
 	} {
 		r := b.write("a", epoch, putRowChange("a", podKey("good"), "1"), c.change)

@@ -79,6 +79,35 @@ func testSnapshotResync(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
+func testForeignEntries(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{VerifyEntriesPerSecond: 1e6})
+	fence := store.Fence{Account: "a", HolderInstance: "instance", Epoch: b.attach("a")}
+	for _, id := range []string{rowID("b", podKey("p")), rowID("a", newKey("service", "web", "p"))} {
+		b.mustWrite("a", fence.Epoch, putRowChange("a", podKey("p"), "1"))
+		b.Exec(t, "UPDATE cats_v1_pod SET id = ?", id)
+		entries, err := b.writer.Entries(t.Context(), "a", podGroup)
+		if err != nil || len(entries) != 1 || entries[0].GetKey() == "web/p" {
+			t.Fatalf("row %s: got %v, %v, want a key that no pod of the account has", id, entries, err)
+		}
+		if n, err := b.writer.Sweep(t.Context(), fence, podGroup, []string{entries[0].GetKey()}); n != 1 {
+			t.Fatalf("row %s: swept %d rows, %v", id, n, err)
+		}
+	}
+	if _, err := b.writer.Sweep(t.Context(), fence, podGroup, []string{"no slash"}); err == nil {
+		t.Error("Sweep accepted an invalid key")
+	}
+
+	b.mustWrite("a", fence.Epoch, putRowChange("a", podKey("p"), "1"), putLinkChange(podKey("p"), podKey("q")))
+	for want, edit := range []string{
+		"SELECT 1", "UPDATE cats_v1_pod SET body = '{}'", "UPDATE cats_v1_pod_rel SET rel_id = id",
+	} {
+		b.Exec(t, edit)
+		if edited, err := b.writer.FindEditedGroups(t.Context(), "a"); err != nil || len(edited) != want {
+			t.Errorf("after %q: got %v, %v, want %d edited row groups", edit, edited, err, want)
+		}
+	}
+}
+
 func testStoredGroups(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newFixture(t, d, cache.Options{})
 	if groups, err := b.writer.StoredGroups(t.Context(), "a"); err != nil || len(groups) != 0 {

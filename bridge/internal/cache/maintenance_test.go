@@ -1,0 +1,128 @@
+package cache_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// maintenanceCall is a call of a Writer for account "a". It returns the method's results.
+type maintenanceCall func(store.Fence) (any, error)
+
+// fencedCalls returns the calls that change the tables that seedHandover fills.
+func fencedCalls(ctx context.Context, w *cache.Writer) map[string]maintenanceCall {
+	return map[string]maintenanceCall{
+		"DeleteAllRows":      func(f store.Fence) (any, error) { return nil, w.DeleteAllRows(ctx, f) },
+		"DeleteRetainedRows": func(f store.Fence) (any, error) { return nil, w.DeleteRetainedRows(ctx, f) },
+		"DeleteOrphanedRows": func(f store.Fence) (any, error) { return w.DeleteOrphanedRows(ctx, f, podGroup) },
+		"LinkPolledRows":     func(f store.Fence) (any, error) { return nil, w.LinkPolledRows(ctx, f) },
+		"SweepRetainedRows": func(f store.Fence) (any, error) {
+			return w.SweepRetainedRows(ctx, f, cache.RetainedSweep{PolledRows: 3})
+		},
+	}
+}
+
+// seedHandover gives account "a" a retained row, a link, and polled rows with relationships. It returns the fence.
+func seedHandover(t *testing.T, b *fixture, d *storetest.DB) store.Fence {
+	app, owner := newKey("applications", "", "shop"), newKey("replicaSet", "web", "r")
+	for _, table := range []string{"pod", "pod_rel", "replicaSet", "replicaSet_rel", "applications", "applications_rel"} {
+		d.Exec(t, "DELETE FROM cats_v1_"+table)
+	}
+	b.mustWrite("a", b.attach("a"), putRowChange("a", podKey("old"), "1"), putLinkChange(podKey("old"), owner))
+	d.Exec(t, `INSERT INTO fairlead_return VALUES ('a', 'release', 'preparing', '', 1)`)
+	must.NoError(t, b.writer.RetainRows(t.Context(), "a"))
+	d.Exec(t, "DELETE FROM fairlead_return")
+	for _, key := range []*linkv1.Key{app, owner, podKey("new")} {
+		d.Exec(t, "INSERT INTO cats_v1_"+key.GetType()+` (id, agent, body_hash, body, last_updated)
+ VALUES (?, 'a/KubernetesCoreCachingAgent[1/2]', 'ab', ?, 1)`,
+			rowID("a", key), fmt.Sprintf(`{"relationships":{"pod":[%q]}}`, rowID("a", podKey("new"))))
+	}
+	return store.Fence{Account: "a", HolderInstance: "instance", Epoch: b.attach("a")}
+}
+
+func newHandoverFixture(t *testing.T, d *storetest.DB) *fixture {
+	b := newFixture(t, d, cache.Options{VerifyEntriesPerSecond: 1e6})
+	for _, table := range []string{"pod", "replicaSet", "applications"} {
+		must.NoError(t, b.store.EnsureTables(t.Context(), "cats_v1_"+table, "cats_v1_"+table+"_rel"))
+	}
+	return b
+}
+
+func storedIDs(t *testing.T, d *storetest.DB) []string {
+	return d.QueryStrings(t, `SELECT id FROM cats_v1_pod UNION ALL SELECT id FROM cats_v1_replicaSet
+ UNION ALL SELECT id FROM cats_v1_applications UNION ALL SELECT uuid FROM cats_v1_pod_rel
+ UNION ALL SELECT uuid FROM cats_v1_replicaSet_rel UNION ALL SELECT uuid FROM cats_v1_applications_rel ORDER BY 1`)
+}
+
+func testFencedMaintenance(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	invariant.Fencing(t)
+	b := newHandoverFixture(t, d)
+	outdated := seedHandover(t, b, d)
+	b.attach("a")
+	want := storedIDs(t, d)
+	for name, call := range fencedCalls(t.Context(), b.writer) {
+		if _, err := call(outdated); !errors.Is(err, cache.ErrFenced) || !slices.Equal(storedIDs(t, d), want) {
+			t.Errorf("%s: got %v and %q, want ErrFenced and %q", name, err, storedIDs(t, d), want)
+		}
+	}
+}
+
+// testStatementFailures fails each statement of each call in turn. A call may still succeed, because writes are retried,
+// but only with the results and effects that it has without a failure.
+func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	proxy := d.NewFaultProxy(t)
+	b := newHandoverFixture(t, proxy.DB)
+	ctx, w, accounts := t.Context(), b.writer, []string{"a"}
+	calls := fencedCalls(ctx, w)
+	maps.Copy(calls, map[string]maintenanceCall{
+		"RemoveAccount":       func(store.Fence) (any, error) { return w.RemoveAccount(ctx, "a") },
+		"StoredGroups":        func(store.Fence) (any, error) { return w.StoredGroups(ctx, "a") },
+		"StoredCachingAgents": func(store.Fence) (any, error) { return w.StoredCachingAgents(ctx) },
+		"FindOrphanedRows":    func(store.Fence) (any, error) { return w.FindOrphanedRows(ctx, accounts) },
+		"PopulatedGroups":     func(store.Fence) (any, error) { return w.PopulatedGroups(ctx) },
+		"Entries":             func(store.Fence) (any, error) { return w.Entries(ctx, "a", podGroup) },
+		"Digests":             func(store.Fence) (any, error) { return w.Digests(ctx, accounts, cats.Type("pod")) },
+		"FindEditedGroups":    func(store.Fence) (any, error) { return w.FindEditedGroups(ctx, "a") },
+		"AuditDigests": func(store.Fence) (any, error) {
+			return w.AuditDigests(ctx, map[string][]*linkv1.Group{"a": {podGroup}})
+		},
+	})
+	for name, call := range calls {
+		run := func(position int) (resultAndEffects string, err error) {
+			const unsupportedStatement = 1235 // The store does not retry this MySQL error.
+			proxy.InjectFault(0, storetest.Fault{})
+			fence := seedHandover(t, b, d)
+			proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement})
+			result, err := call(fence)
+			return fmt.Sprint(result, storedIDs(t, d)), err
+		}
+		want, err := run(0)
+		must.NoError(t, err)
+		isInTransaction := false
+		for i, statement := range proxy.Statements() {
+			if isInTransaction { // testFaultInjection covers these statements, and each retry has a delay.
+				isInTransaction = !strings.EqualFold(statement, "COMMIT")
+				continue
+			}
+			isInTransaction = transactionStart.MatchString(statement)
+			if got, err := run(i + 1); err == nil && got != want {
+				t.Errorf("%s succeeded although %.80q failed:\ngot  %s\nwant %s", name, statement, got, want)
+			}
+		}
+	}
+}
+
+var transactionStart = regexp.MustCompile(`(?i)^(START TRANSACTION|BEGIN)`)
