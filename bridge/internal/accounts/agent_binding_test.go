@@ -1,6 +1,7 @@
 package accounts_test
 
 import (
+	"context"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -18,13 +20,18 @@ type sharedTokenAgent struct {
 	prefixScope
 
 	key identity.AgentKey
+	// manager and team are the account patterns of the role that issued the token.
+	manager, team []string
 }
 
 func (a sharedTokenAgent) AgentKey() identity.AgentKey { return a.key }
+func (a sharedTokenAgent) ManagerPatterns() []string   { return a.manager }
+func (a sharedTokenAgent) TeamPatterns() []string      { return a.team }
 
 // agentWithKey returns an agent whose session has been open for a day.
 func agentWithKey(id string) sharedTokenAgent {
-	return sharedTokenAgent{prefixScope{""}, identity.AgentKey{ID: id, VerifiedAt: time.Now().Add(-24 * time.Hour)}}
+	return sharedTokenAgent{prefixScope: prefixScope{""},
+		key: identity.AgentKey{ID: id, VerifiedAt: time.Now().Add(-24 * time.Hour)}}
 }
 
 // declare declares the account "prod", and returns the reason for a rejection.
@@ -186,10 +193,40 @@ func TestAgentBinding_ReplacesOnlyDisconnectedAccount(t *testing.T) {
 }
 
 // definedAccounts has a dynamic definition for every name.
-type definedAccounts struct{ accounts.DynamicAccounts }
+type definedAccounts struct {
+	isTeamOwned bool
+	// unservable and servableErr are the results of CheckServable.
+	unservable               string
+	servableErr, describeErr error
+}
 
-func (definedAccounts) Describe(string) (accounts.DynamicAccountInfo, error) {
-	return accounts.DynamicAccountInfo{Exists: true}, nil
+func (definedAccounts) Admission() store.AdmissionFunc { return nil }
+
+func (d definedAccounts) CheckServable(context.Context, string) (string, error) {
+	return d.unservable, d.servableErr
+}
+
+func (d definedAccounts) Describe(string) (accounts.DynamicAccountInfo, error) {
+	return accounts.DynamicAccountInfo{Exists: true, IsTeamOwned: d.isTeamOwned}, d.describeErr
+}
+
+func TestAgentBinding_LimitsRemoval(t *testing.T) {
+	t.Parallel()
+	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	addSession(r, "s", "prod")
+	for id, isAllowed := range map[string]bool{"owner": true, "other": false} {
+		reason, err := r.CheckAgentRemoval(t.Context(), "prod", identity.AgentKey{ID: id})
+		if err != nil || (reason == "") != isAllowed {
+			t.Errorf("removal by agent %s: got %q, %v", id, reason, err)
+		}
+	}
+	if reason, err := r.CheckRemoval(t.Context(), "prod"); err != nil || reason == "" {
+		t.Errorf("a user can free the name while its agent is connected (%v)", err)
+	}
+	if err := r.RemoveDynamic(must.Context(t, time.Minute), "prod"); err != nil || !r.Has("prod") {
+		t.Errorf("the removal of a dynamic account affected an agent's own account (%v)", err)
+	}
 }
 
 func TestAgentBinding_ProtectsNameOfUnassignedDynamicAccount(t *testing.T) {

@@ -3,6 +3,8 @@ package accounts_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -37,6 +39,10 @@ func TestRegistry_WithDatabase(t *testing.T) {
 		"is connected while any session is open":          testConnected,
 		"is incomplete before the first poll":             testIncompleteBeforeLoad,
 		"rejects case variants of Clouddriver accounts":   testCaseConflictWithClouddriver,
+		"limits the agents of managers and teams":         testRoleLimits,
+		"keeps managers from members of foreign groups":   testForeignGroupMember,
+		"keeps the last declaration that it could decode": testUndecodableRow,
+		"reports a failure of any statement":              testStatementFailures,
 		"ignores fields from a newer bridge":              testUnknownFields,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -397,5 +403,75 @@ func testUnknownFields(t *testing.T, d *storetest.DB) {
 	r := startRegistry(t, d, "b", &fakeCache{})
 	if a, found := r.Get("a"); !found || a.Declaration.GetKinds()[0] != "pod" {
 		t.Errorf("%+v", a)
+	}
+}
+
+func testUndecodableRow(t *testing.T, d *storetest.DB) {
+	r := startRegistry(t, d, "b", &fakeCache{})
+	declare(t, r, prefixScope{""}, "a")
+	d.ExecAndLog(t, `UPDATE fairlead_account SET declaration = '{"kinds":7}', revision = revision + 1`)
+	must.NoError(t, r.Refresh(t.Context()))
+	if kinds := r.Declaration("a").GetKinds(); !slices.Equal(kinds, []string{"pod"}) {
+		t.Errorf("got the kinds %q, want the last declaration", kinds)
+	}
+	if _, err := r.AllowClusterMove(t.Context(), "a", "uid:b"); err == nil {
+		t.Error("a move was approved on top of a declaration that cannot be decoded")
+	}
+}
+
+// testStatementFailures fails each statement of each call in turn. The registry does not run, so it sends no others.
+func testStatementFailures(t *testing.T, d *storetest.DB) {
+	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
+	ctx, proxy := t.Context(), d.NewFaultProxy(t)
+	opts := newReplacementPolicy(time.Hour).options()
+	opts.Store, opts.Directory, opts.Cache = proxy.DB.Open(t), newDirectory(t, proxy.DB, "b"), &fakeCache{}
+	opts.ApplicationsTable, opts.ClustersTable = "cats_v1_applications", "cats_v1_clusters"
+	opts.Log = slog.New(slog.DiscardHandler)
+	r, owner := accounts.New(opts), agentWithKey("owner")
+	declareName := func(name string) (any, error) {
+		return r.Declare(ctx, testAgent, owner, nil, []*linkv1.Account{{Name: name}})
+	}
+	withoutCount := func(_ int, found bool, err error) (any, error) { return found, err }
+
+	accountCount := 0
+	for method, call := range map[string]func(name string) (any, error){
+		"Declare":            func(name string) (any, error) { return declareName(name + "-new") },
+		"Remove":             func(name string) (any, error) { return withoutCount(r.Remove(ctx, name)) },
+		"Release":            func(name string) (any, error) { return withoutCount(r.Release(ctx, name)) },
+		"RemoveUnlessShared": func(name string) (any, error) { return r.RemoveUnlessShared(ctx, name) },
+		"CheckRemoval":       func(name string) (any, error) { return r.CheckRemoval(ctx, name) },
+		"CheckAgentRemoval":  func(name string) (any, error) { return r.CheckAgentRemoval(ctx, name, owner.key) },
+		"AllowClusterMove":   func(name string) (any, error) { return r.AllowClusterMove(ctx, name, "uid:b") },
+		"Pause":              func(name string) (any, error) { return r.Pause(ctx, name) },
+		"ResumeAccount":      func(name string) (any, error) { return r.ResumeAccount(ctx, name) },
+		"SetFacts": func(name string) (any, error) {
+			return nil, r.SetFacts(ctx, &linkv1.Facts{Account: name, ServerVersion: "1"})
+		},
+		"BlockNewAccounts": func(string) (any, error) {
+			ctx, release := context.WithCancelCause(ctx)
+			defer release(nil)
+			return nil, r.BlockNewAccounts(ctx, func([]accounts.Account) error { release(io.EOF); return nil })
+		},
+	} {
+		for position := 1; ; position++ {
+			accountCount++
+			name := fmt.Sprint("a", accountCount)
+			proxy.InjectFault(0, storetest.Fault{})
+			_, err := declareName(name)
+			must.NoError(t, err)
+
+			proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement})
+			_, err = call(name)
+			statements := proxy.Statements()
+			if position > len(statements) {
+				must.NoError(t, err)
+				break
+			}
+			failed := statements[position-1]
+			hasFallback := strings.Contains(failed, "FROM fairlead_change") // A digest replaces an unreadable log.
+			if err == nil && !hasFallback {
+				t.Errorf("%s succeeded although %.100q failed", method, failed)
+			}
+		}
 	}
 }
