@@ -1,7 +1,10 @@
 package identity
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -92,5 +95,48 @@ func TestRotateAuthority_RollbackDiscardsCAThatWasNeverActive(t *testing.T) {
 	_, err := RotateAuthority(t.Context(), f.secrets, f.key, StepRollback, f.now, acceptAnyClients)
 	if !errors.Is(err, ErrCARotationBlocked) || !strings.Contains(err.Error(), "there is no previous CA") {
 		t.Errorf("second rollback: %v", err)
+	}
+}
+
+func TestRotateAuthority_StoresNothingAfterFailedCheckOrRace(t *testing.T) {
+	f := newRotationFixture(t)
+	before := f.run()
+	rotate := func(check func(*Authority) error) error {
+		_, err := RotateAuthority(t.Context(), f.secrets, f.key, StepPrepare, f.now, check)
+		return err
+	}
+	if err := rotate(func(*Authority) error { return io.EOF }); !errors.Is(err, io.EOF) || !f.run().Equal(before) {
+		t.Errorf("after a failed check: got %v, or the CA has changed", err)
+	}
+	if err := rotate(func(*Authority) error { f.run(StepPrepare); return nil }); !errors.Is(err, ErrCARotationBlocked) {
+		t.Errorf("after a concurrent step: got %v, want ErrCARotationBlocked", err)
+	}
+}
+
+func TestPeerConfig_AcceptsOnlyBridgesOfTheSameCA(t *testing.T) {
+	own, other := newRotationFixture(t).run(), newRotationFixture(t).run()
+	bridgeOf := func(a *Authority, name string) *x509.Certificate {
+		certificate, err := a.peerCertificate(name).get(time.Now())
+		must.NoError(t, err)
+		return certificate.Leaf
+	}
+	client, server := own.PeerClientConfig("self", "peer"), own.PeerServerConfig("self")
+	for name, c := range map[string]struct {
+		certificate          *x509.Certificate
+		canServe, isOfBridge bool
+	}{
+		"the peer":       {bridgeOf(own, "peer"), true, true},
+		"another bridge": {bridgeOf(own, "third"), false, true},
+		"another CA":     {bridgeOf(other, "peer"), false, true},
+		"an agent":       {newAgentCertificate(t, own, time.Now()), false, false},
+	} {
+		state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{c.certificate}}
+		clientErr, serverErr := client.VerifyConnection(state), server.VerifyConnection(state)
+		if (clientErr == nil) != c.canServe || (serverErr == nil) != c.isOfBridge {
+			t.Errorf("%s: the client got %v, and the server got %v", name, clientErr, serverErr)
+		}
+	}
+	if server.ClientAuth != tls.RequireAndVerifyClientCert || !server.ClientCAs.Equal(own.certPool()) {
+		t.Error("the server does not verify the CA of its clients")
 	}
 }

@@ -114,6 +114,8 @@ func testEnrollAndRenew(t *testing.T, d, otherDB *storetest.DB) {
 	}
 	other, _ := newAgentAuthenticator(t, otherDB)
 	otherChain := enrolled.Certificates
+	unsigned := newCSR(t, key)
+	unsigned[len(unsigned)-1]++
 	for name, c := range map[string]struct {
 		err  error
 		want string
@@ -135,6 +137,8 @@ func testEnrollAndRenew(t *testing.T, d, otherDB *storetest.DB) {
 			"not a valid certificate signing request"},
 		"a short key": {errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: newCSR(t, small)})),
 			"unsupported RSA key size of 1024 bits"},
+		"a wrong signature": {errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: unsigned})),
+			"signature"},
 		"a huge request": {
 			errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: make([]byte, 1<<20)})),
 			"csr: too large (1048576 bytes"},

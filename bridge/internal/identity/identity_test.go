@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -169,6 +171,14 @@ func TestAuthorityAndTokens_WithDatabase(t *testing.T) {
 	t.Run("tokens grant their accounts until they expire or are revoked", func(t *testing.T) {
 		t.Parallel()
 		testTokenLifecycle(t, server.NewMigratedDatabase(t))
+	})
+	t.Run("a token is valid only for its kind of client, with its issuer's limits", func(t *testing.T) {
+		t.Parallel()
+		testTokenKinds(t, server.NewMigratedDatabase(t))
+	})
+	t.Run("a failed statement is reported, and rejects no credentials", func(t *testing.T) {
+		t.Parallel()
+		testStatementFailures(t, server.NewMigratedDatabase(t))
 	})
 	t.Run("revocation at another bridge is noticed, and known tokens outlive the database", func(t *testing.T) {
 		t.Parallel()
@@ -421,6 +431,93 @@ func testTokensAcrossBridges(t *testing.T, d *storetest.DB) {
 	case <-authenticated.Invalidated:
 	case <-time.After(time.Minute):
 		t.Error("the deletion did not arrive")
+	}
+}
+
+func testTokenKinds(t *testing.T, d *storetest.DB) {
+	ctx, tokens, shop := t.Context(), startTokenManager(t, d.Open(t)), []string{"shop"}
+	for _, spec := range []identity.TokenSpec{
+		{Patterns: shop}, {Patterns: shop, ManagerPatterns: shop}, {Patterns: shop, IssuerPatterns: shop},
+		{Role: identity.RoleOperator}, {Role: identity.RoleTeamViewer, Patterns: shop},
+	} {
+		id, secret, err := tokens.CreateFromSpec(ctx, spec)
+		must.NoError(t, err)
+		isUser := spec.Role != ""
+		user, userErr := tokens.AuthenticateUser(ctx, secret)
+		agent, certificateErr := tokens.AgentIdentity(ctx, id)
+		agentErr := errorOf(tokens.Authenticate(ctx, secret))
+		if (userErr == nil) != isUser || (agentErr != nil) != isUser || (certificateErr != nil) != isUser {
+			t.Errorf("%+v: as a user: %v; as an agent: %v; in a certificate: %v", spec, userErr, agentErr, certificateErr)
+		}
+		if user.Role != spec.Role || !slices.Equal(agent.ManagerPatterns(), spec.ManagerPatterns) ||
+			!slices.Equal(agent.TeamPatterns(), spec.IssuerPatterns) {
+			t.Errorf("%+v: got the user %+v and the agent %+v", spec, user, agent)
+		}
+		if !isUser && (agent.DenialReason("shop") != "" || agent.DenialReason("bank") == "") {
+			t.Errorf("%+v: the agent is not limited to its accounts", spec)
+		}
+	}
+	if _, err := tokens.AgentIdentity(ctx, "unknown"); !errors.Is(err, identity.ErrUnauthenticated) {
+		t.Errorf("the certificate of an unknown token: got %v", err)
+	}
+	for _, spec := range []identity.TokenSpec{
+		{Role: identity.RoleOperator, MaxUses: 1}, {Patterns: shop, MaxUses: -1}, {Patterns: shop, TTL: -1},
+	} {
+		if spec.Validate() == nil {
+			t.Errorf("%+v is valid", spec)
+		}
+	}
+}
+
+// testStatementFailures fails each statement of each call in turn. An agent that is rejected instead of asked to retry
+// discards its certificate.
+func testStatementFailures(t *testing.T, d *storetest.DB) {
+	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
+	ctx, proxy := t.Context(), d.NewFaultProxy(t)
+	s, log := proxy.DB.Open(t), slog.New(slog.DiscardHandler)
+	key, _ := newKeyring(t)
+	authority, err := identity.LoadOrCreateAuthority(ctx, s, key)
+	must.NoError(t, err)
+
+	var tokens *identity.TokenManager
+	var join, renewal identity.EnrollRequest
+	var id string
+	enroll := func(request identity.EnrollRequest) (identity.EnrollResult, error) {
+		return identity.NewAgentAuthenticator(identity.AgentAuthConfig{Tokens: tokens, Log: log,
+			Authority: func() *identity.Authority { return authority }}).Enroll(ctx, request)
+	}
+	for name, call := range map[string]func() error{
+		"enroll": func() error { return errorOf(enroll(join)) },
+		"renew":  func() error { return errorOf(enroll(renewal)) },
+		"revoke": func() error { return tokens.Revoke(ctx, id) },
+		"create": func() error { _, _, err := tokens.Create(ctx, []string{"a"}, 0, ""); return err },
+		"CA":     func() error { return errorOf(identity.LoadOrCreateAuthority(ctx, s, key)) },
+		"receipt key": func() error {
+			d.Exec(t, "DELETE FROM fairlead_secret WHERE name <> 'ca'")
+			return errorOf(identity.LoadOrCreateReceiptKey(ctx, s, key))
+		},
+	} {
+		for position := 1; ; position++ {
+			proxy.InjectFault(0, storetest.Fault{})
+			tokens = identity.NewTokenManager(s, log)
+			join = newJoinRequest(t, tokens)
+			enrolled, err := enroll(join)
+			must.NoError(t, err)
+			id = enrolled.Identity.TokenID
+			renewal = identity.EnrollRequest{Certificate: enrolled.Certificates[0], CSR: join.CSR}
+
+			tokens = identity.NewTokenManager(s, log) // This bridge has not cached the token.
+			proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement})
+			err = call()
+			statements := proxy.Statements()
+			if position > len(statements) {
+				must.NoError(t, err)
+				break
+			}
+			if err == nil || errors.Is(err, identity.ErrUnauthenticated) {
+				t.Errorf("%s: got %v after %.100q failed", name, err, statements[position-1])
+			}
+		}
 	}
 }
 

@@ -1,11 +1,14 @@
 package identity_test
 
 import (
+	"context"
 	"crypto"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"math/big"
@@ -24,6 +27,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestCertificateRule_MatchesConfiguredFields(t *testing.T) {
@@ -165,6 +169,16 @@ type fakeIssuer struct {
 	keys       atomic.Pointer[jose.JSONWebKeySet]
 	signer     jose.Signer
 	keyFetches atomic.Int64
+	userInfo   map[string]any
+}
+
+func (i *fakeIssuer) Issuer() string { return i.server.URL }
+
+func (i *fakeIssuer) UserInfo(context.Context, string, time.Time) (map[string]any, error) {
+	if i.userInfo == nil {
+		return nil, identity.ErrUnavailable
+	}
+	return i.userInfo, nil
 }
 
 func newFakeIssuer(t *testing.T) *fakeIssuer {
@@ -305,6 +319,70 @@ func TestOIDC_GrantsPermissionsOfMatchingRules(t *testing.T) {
 	i.server.Close()
 	if _, err := unreachable.Identify(ctx, token); !errors.Is(err, identity.ErrUnavailable) {
 		t.Errorf("without its issuer: %v", err)
+	}
+}
+
+func TestOIDC_CombinesRolesWithoutLiftingLimits(t *testing.T) {
+	const viewer, teamViewer = identity.RoleViewer, identity.RoleTeamViewer
+	const manager, teamManager = identity.RoleAccountManager, identity.RoleTeamManager
+	i := newFakeIssuer(t)
+	for _, c := range []struct {
+		roles   []identity.Role
+		want    identity.Role
+		hasTeam bool
+	}{
+		{[]identity.Role{teamViewer, teamViewer}, teamViewer, false},
+		{[]identity.Role{teamViewer, viewer}, viewer, false},
+		{[]identity.Role{teamViewer, teamManager}, teamManager, true},
+		{[]identity.Role{teamViewer, manager}, manager, false},
+		{[]identity.Role{teamManager, viewer}, manager, true},
+	} {
+		var rules []identity.TokenRule
+		for _, role := range c.roles {
+			rule := i.operatorRule("sub", "*")
+			if rule.Role = role; role != viewer {
+				rule.Accounts = []string{string(role)}
+			}
+			rules = append(rules, rule)
+		}
+		id, err := i.identify(t, nil, rules...)
+		must.NoError(t, err)
+		if id.Role != c.want || id.ActsForTeam() != c.hasTeam || id.ActsForManager() != c.want.IsManager() {
+			t.Errorf("%v: got %+v", c.roles, id)
+		}
+		if id.CanManage(string(teamViewer)) {
+			t.Errorf("%v: the user can change an account that a rule only shows", c.roles)
+		}
+	}
+}
+
+func TestOIDC_TrustsOnlyMatchingUserInfo(t *testing.T) {
+	i := newFakeIssuer(t)
+	users, err := identity.NewOIDCAuthenticator([]identity.TokenRule{i.operatorRule("groups", "sre")})
+	must.NoError(t, err)
+	hash, sre := sha256.Sum256([]byte("access")), []any{"sre"}
+	for name, c := range map[string]struct {
+		accessToken string
+		groups      any
+		userInfo    claims
+		want        error
+	}{
+		"missing list":       {"access", nil, claims{"sub": "sub-1", "groups": sre}, nil},
+		"other access token": {"other", nil, claims{"sub": "sub-1", "groups": sre}, identity.ErrUnauthenticated},
+		"other subject":      {"access", nil, claims{"sub": "sub-2", "groups": sre}, identity.ErrUnauthenticated},
+		"editable string":    {"access", nil, claims{"sub": "sub-1", "groups": "sre"}, identity.ErrUnauthenticated},
+		"existing claim":     {"access", "dev", claims{"sub": "sub-1", "groups": sre}, identity.ErrUnauthenticated},
+		"unavailable":        {"access", nil, nil, identity.ErrUnavailable},
+	} {
+		payload := claims{"at_hash": base64.RawURLEncoding.EncodeToString(hash[:16])}
+		if c.groups != nil {
+			payload["groups"] = c.groups
+		}
+		i.userInfo = c.userInfo
+		_, err := users.IdentifyWithUserInfo(t.Context(), i.token("fairlead", time.Hour, payload), c.accessToken, i)
+		if !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
 	}
 }
 

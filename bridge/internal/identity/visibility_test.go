@@ -1,9 +1,12 @@
 package identity
 
 import (
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -42,6 +45,45 @@ func TestVisibility_FollowsFiat(t *testing.T) {
 	}
 	if _, isKnown := user.Visibility(Fleet{Accounts: func() ([]*linkv1.Account, bool) { return nil, false }}); isKnown {
 		t.Error("the visibility is known before the accounts are loaded")
+	}
+}
+
+func TestVisibility_HidesOtherAccountsAndNamespaces(t *testing.T) {
+	user := Identity{Role: RoleTeamManager, Patterns: []string{"shop-*"}}
+	user.ReadAccess.addRoles([]string{"dev"})
+	v, _ := user.Visibility(Fleet{
+		Accounts: func() ([]*linkv1.Account, bool) {
+			return []*linkv1.Account{{Name: "shop-eu", Namespaces: []string{"web"}}, {Name: "open"},
+				{Name: "bank", RequiredGroupMembership: []string{"ops"}}}, true
+		},
+		Groups: func(func(string) bool) map[string]bool { return map[string]bool{"shops": true, "shop-all": false} },
+	})
+	visible, _ := v.FilterAgent([]string{"bank", "open"})
+	_, isAgentVisible := v.FilterAgent([]string{"bank"})
+	for name, c := range map[string]struct{ got, want bool }{
+		"is limited":             {v.IsLimited(), true},
+		"hidden group":           {v.Includes("shop-all"), false},
+		"own namespace":          {v.IncludesTarget("shop-eu", "delete web/pod a"), true},
+		"other namespace":        {v.IncludesTarget("shop-eu", "delete db/pod a"), false},
+		"no namespace":           {v.IncludesTarget("shop-eu", "web"), false},
+		"unlimited account":      {v.IncludesTarget("open", "db/pod a"), true},
+		"group, own namespace":   {v.IncludesTarget("shops", "web/pod a"), true},
+		"group, other namespace": {v.IncludesTarget("shops", "db/pod a"), false},
+		"all visible":            {v.IncludesAll([]string{"open", "shop-*"}), true},
+		"one hidden":             {v.IncludesAll([]string{"open", "bank"}), false},
+		"whole installation":     {v.IncludesAll(nil), false},
+		"overlaps an account":    {v.Overlaps("o*"), true},
+		"overlaps a hidden one":  {v.Overlaps("b*"), false},
+		"agent's accounts":       {slices.Equal(visible, []string{"open"}), true},
+		"agent of hidden ones":   {isAgentVisible, false},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s: got %t", name, c.got)
+		}
+	}
+	want := &store.AccountSet{Patterns: user.Patterns, Names: []string{"open"}, Except: []string{"shop-all"}}
+	if got := v.AccountSet(); !reflect.DeepEqual(got, want) {
+		t.Errorf("got the query %+v, want %+v", got, want)
 	}
 }
 
