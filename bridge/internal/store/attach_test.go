@@ -1,12 +1,15 @@
 package store_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // testAttachUnlessHeld attaches an account that other instances hold or have held.
@@ -72,4 +75,68 @@ func testAttachUnlessHeld(t *testing.T, d *storetest.DB) {
 	}
 	checkAttach("release by the holder", store.AttachRequest{Instance: "y", Bridge: "two"},
 		store.AttachResult{Epoch: 9})
+}
+
+func testSuspendedAccount(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
+	s, ctx := d.Open(t), t.Context()
+	for account, c := range map[string]struct {
+		suspend               func(context.Context, string) error
+		attachErr, declareErr error
+	}{
+		"paused":   {s.PauseCaching, store.ErrCachingPaused, nil},
+		"released": {s.ReleaseAccount, store.ErrAccountReleased, store.ErrAccountReleased},
+	} {
+		epoch, _, err := s.Attach(ctx, account, "i", 0)
+		must.NoError(t, errors.Join(err, c.suspend(ctx, account)))
+		for _, resumeEpoch := range []uint64{0, epoch} {
+			if _, _, err := s.Attach(ctx, account, "i", resumeEpoch); !errors.Is(err, c.attachErr) {
+				t.Errorf("%s: the attach from epoch %d got %v, want %v", account, resumeEpoch, err, c.attachErr)
+			}
+		}
+		if _, err := s.PutAccount(ctx, account, "{}", "agent", store.AccountPreconditions{}); !errors.Is(err, c.declareErr) {
+			t.Errorf("%s: the declaration got %v, want %v", account, err, c.declareErr)
+		}
+	}
+}
+
+func testAccountPreconditions(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	_, err := s.PutAccount(ctx, "a", "{}", "owner", store.AccountPreconditions{})
+	must.NoError(t, err)
+	for want, checks := range map[error]store.AccountPreconditions{
+		store.ErrAccountChanged:                {IsExpected: func(store.Account) bool { return false }},
+		store.AdmissionError{Reason: "denied"}: {Admission: func(string, bool) string { return "denied" }},
+	} {
+		_, err := s.PutAccount(ctx, "a", "{}", "other", checks)
+		if !errors.Is(err, want) || d.CountRows(t, "fairlead_account", "agent = 'owner'") != 1 {
+			t.Errorf("got %v, want %v and an unchanged row", err, want)
+		}
+	}
+}
+
+// testFencedMaintenance checks that only the current holder at the current epoch has an effect.
+func testFencedMaintenance(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
+	s, ctx := d.Open(t), t.Context()
+	epoch, _, err := s.Attach(ctx, "a", "i", 0)
+	must.NoError(t, errors.Join(err, s.EnsureTables(ctx, "cats_v1_pod")))
+	current := store.Fence{Account: "a", HolderInstance: "i", Epoch: epoch}
+	const state = `SELECT CONCAT_WS(' ', repaired, (SELECT COUNT(*) FROM fairlead_cache_revision)) FROM fairlead_fence`
+	for i, call := range []func(store.Fence) error{
+		func(f store.Fence) error { return s.IndexRows(ctx, f, 1, "cats_v1_pod", []store.Row{{ID: "p"}}) },
+		func(f store.Fence) error { return s.DeleteRevisions(ctx, f) },
+		func(f store.Fence) error { _, err := s.MarkRowsLost(ctx, f); return err },
+		func(f store.Fence) error { return s.CompleteRepair(ctx, f, 1) },
+	} {
+		for _, fence := range []store.Fence{
+			{Account: "a", HolderInstance: "other", Epoch: epoch}, {Account: "a", HolderInstance: "i"}, current,
+		} {
+			before := d.QueryStrings(t, state)[0]
+			must.NoError(t, call(fence))
+			if hasEffect := d.QueryStrings(t, state)[0] != before; hasEffect != (fence == current) {
+				t.Errorf("call %d with %+v: has an effect: %t", i, fence, hasEffect)
+			}
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,8 +19,11 @@ import (
 
 // testEveryMethod calls each method of the store with arbitrary arguments, and fails if the server rejects a statement.
 // It finds a new query that works in only one dialect, even if the query's own test runs on only one server.
+//
+// It then fails each statement of guardedMethods in turn, and expects the method to report that.
 func testEveryMethod(t *testing.T, d *storetest.DB) {
-	s := d.Open(t)
+	proxy := d.NewFaultProxy(t)
+	s := proxy.DB.Open(t)
 	// Every string argument is "a", so this table stands in for both kinds of cache tables.
 	d.Exec(t, "CREATE TABLE a LIKE cats_v1_resource_template")
 	d.Exec(t, `ALTER TABLE a ADD uuid char(26) DEFAULT '', ADD rel_id varchar(9) DEFAULT '',
@@ -31,7 +35,7 @@ func testEveryMethod(t *testing.T, d *storetest.DB) {
 	d.Exec(t, `INSERT INTO accounts VALUES ('a', 'kubernetes', '{}', 3000000000, '')`)
 	d.Exec(t, `INSERT INTO accounts_history VALUES ('a', 'kubernetes', '{"kubeconfigContents":"x"}', 1, 1, FALSE)`)
 	called := 0
-	for range 2 { // In the second round, the queries find the rows of the first.
+	for round := range 2 { // In the second round, the queries find the rows of the first.
 		for method := range reflect.TypeOf(s).Methods() {
 			if method.Type.NumIn() < 2 || method.Type.In(1) != reflect.TypeFor[context.Context]() ||
 				slices.Contains([]string{"DropFairleadTables", "MigrateWithFiles", "RowsScanned", "DropScratchTables"},
@@ -46,10 +50,17 @@ func testEveryMethod(t *testing.T, d *storetest.DB) {
 			if method.Type.IsVariadic() {
 				call = method.Func.CallSlice
 			}
-			results := call(args)
+			run := func() error {
+				results := call(args)
+				err, _ := results[len(results)-1].Interface().(error)
+				return err
+			}
 			called++
-			if err, _ := results[len(results)-1].Interface().(error); isRejectedStatement(err) {
+			if err := run(); isRejectedStatement(err) {
 				t.Errorf("%s: %v", method.Name, err)
+			}
+			if round == 1 && guardedMethods.MatchString(method.Name) {
+				expectReportedFailures(t, proxy, method.Name, run)
 			}
 		}
 	}
@@ -173,4 +184,23 @@ func testWaveClaims(t *testing.T, d *storetest.DB) {
 	rollBack()
 	claim(second, "store", second, "store")
 	claim(first, "create", second, "store")
+}
+
+// guardedMethods matches the methods for fences, accounts, tokens, freezes and the cache.
+var guardedMethods = regexp.MustCompile(`Fence|Attach|Repair|Account|Return|Token|Freeze|Cach|Row|Link|Revision`)
+
+func expectReportedFailures(t *testing.T, proxy *storetest.FaultProxy, method string, run func() error) {
+	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
+	defer proxy.InjectFault(0, storetest.Fault{})
+	for position := 1; ; position++ {
+		proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement})
+		err := run()
+		statements := proxy.Statements()
+		if position > len(statements) {
+			return
+		}
+		if err == nil {
+			t.Errorf("%s succeeded although %.100q failed", method, statements[position-1])
+		}
+	}
 }
