@@ -32,3 +32,10 @@ func (s *Service) AgeCapacityProblem(age time.Duration) {
 
 // Rebalance runs the first round of a new balancer.
 func (s *Service) Rebalance(ctx context.Context) { newBalancer(s).rebalance(ctx, time.Now()) }
+
+// TakeOver makes the standby sessions of an account take it from the holder of an epoch, as the assigner does.
+func (s *Service) TakeOver(account string, epoch uint64) {
+	for _, d := range s.declarers.find(account) {
+		d.session.requestAttach(account, epoch)
+	}
+}

@@ -47,6 +47,16 @@ const checkInterval = 200 * time.Millisecond
 // sleepThroughChecks sleeps for several check intervals, so that a test can verify that the checks change nothing.
 func (w *fixture) sleepThroughChecks() { time.Sleep(5 * checkInterval) }
 
+// sharedTokenAccount is the only account whose policy binds it to an agent's key.
+const sharedTokenAccount = "edge"
+
+func policyFor(account string) accounts.Policy {
+	if account != sharedTokenAccount {
+		return accounts.Policy{}
+	}
+	return accounts.Policy{ReplaceAfter: time.Hour}
+}
+
 // fixture is a session service with a real database, registry, token manager, cache and router.
 type fixture struct {
 	// notifyRemovals notifies sessions of removed and released accounts, as a real bridge does.
@@ -92,7 +102,8 @@ func newFixtureWith(t *testing.T, d *storetest.DB, name string, cacheOpts cache.
 	w.directory = directory.New(directory.Options{Store: s, BridgeName: name, Version: "1", Log: log})
 	w.registry = accounts.New(accounts.Options{Store: s, Directory: w.directory, Cache: writer,
 		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters", Log: log,
-		LoadGroups: loadProdGroup, GroupNames: func() []string { return nil }})
+		LoadGroups: loadProdGroup, CachedGroups: prodGroups, PolicyFor: policyFor,
+		GroupNames: func() []string { return nil }})
 	w.tokens = identity.NewTokenManager(s, log)
 	history := operations.NewHistory(s, name, time.Hour, log)
 	var err error

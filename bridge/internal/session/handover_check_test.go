@@ -16,9 +16,11 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-func loadProdGroup(context.Context) ([]groupspec.Spec, error) {
-	return []groupspec.Spec{{Name: "fleet", Accounts: []string{"*"}, Labels: map[string]string{"env": "prod"}}}, nil
+func prodGroups() []groupspec.Spec {
+	return []groupspec.Spec{{Name: "fleet", Accounts: []string{"*"}, Labels: map[string]string{"env": "prod"}}}
 }
+
+func loadProdGroup(context.Context) ([]groupspec.Spec, error) { return prodGroups(), nil }
 
 // connectWaitingAgent opens a session that serves no account.
 func (w *fixture) connectWaitingAgent(token identity.TokenSpec, capability link.Capability) (*fakeAgent, store.Agent) {
@@ -101,10 +103,23 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 		withKubeconfig.Assign.Definition = []byte(`{"labels":{"env":"prod"}}`)
 		expectError(caller.startHandoverCheck(ctx, agent, withKubeconfig), "a manager role issued")
 
+		withKubeconfig.Assign.Definition = []byte(`{"labels":7}`)
+		expectError(caller.startHandoverCheck(ctx, agent, withKubeconfig), "cannot read the account's labels")
+		ofOtherAccount := &linkv1.HandoverCheck{Account: "prod", Assign: &linkv1.Assign{Account: "other"}}
+		expectError(caller.startHandoverCheck(ctx, agent, ofOtherAccount), `definition of account "other"`)
+
+		misnamed := caller.startHandoverCheck(ctx, agent, prod)
+		a.sendHandoverResult(&linkv1.HandoverCheck{Id: a.awaitHandoverCheck().GetId(), Account: "other"})
+		expectError(misnamed, "lacks the account's declaration")
+
 		withKubeconfig.Assign.Definition = []byte(`{}`)
 		outsideGroup := caller.startHandoverCheck(ctx, agent, withKubeconfig)
 		a.sendHandoverResult(a.awaitHandoverCheck())
 		must.NoError(t, must.Receive(t, waitTimeout, "the result", outsideGroup))
+
+		_, agent = p.home.connectWaitingAgent(identity.TokenSpec{Patterns: []string{sharedTokenAccount}}, link.Current)
+		shared := &linkv1.HandoverCheck{Account: sharedTokenAccount, Assign: &linkv1.Assign{Account: sharedTokenAccount}}
+		expectError(caller.startHandoverCheck(ctx, agent, shared), identity.OwnAccountsOnlyReason)
 	}
 
 	expectError(p.relay.startHandoverCheck(ctx, store.Agent{BridgeName: "gone"}, prod), "bridge gone is not running")

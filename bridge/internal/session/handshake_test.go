@@ -13,9 +13,11 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func newSelfSignedCertificate(t *testing.T) *tls.Certificate {
@@ -56,6 +58,37 @@ func TestHandshake_TracksSilentConnection(t *testing.T) {
 	if err := <-done; err == nil || count() != 0 {
 		t.Errorf("after it went: %v, and %d are counted", err, count())
 	}
+}
+
+func TestHandshake_WaitsForSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Accounts: accounts.New(accounts.Options{}), Log: slog.New(slog.DiscardHandler)})
+		creds := s.TransportCredentials(&tls.Config{SessionTicketsDisabled: true,
+			Certificates: []tls.Certificate{*newSelfSignedCertificate(t)}})
+		slots := creds.(trackingCredentials).handshakeSlots
+		for range cap(slots) {
+			slots <- struct{}{}
+		}
+		agentConn, serverConn := net.Pipe()
+		defer agentConn.Close()
+		done := make(chan error, 2)
+		go func() {
+			done <- tls.Client(agentConn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}).Handshake()
+		}()
+		go func() {
+			_, _, err := creds.ServerHandshake(serverConn)
+			done <- err
+		}()
+		if synctest.Wait(); len(done) > 0 {
+			t.Fatalf("the handshake ended without a slot: %v", <-done)
+		}
+
+		<-slots
+		must.NoError(t, errors.Join(<-done, <-done))
+		if len(slots) == cap(slots) {
+			t.Error("the handshake kept its slot")
+		}
+	})
 }
 
 func TestHandshake_LogsFailureReason(t *testing.T) {

@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // removeAccount reports that an account was removed from the agent's configuration, and waits for the verdict.
@@ -55,6 +58,41 @@ func TestRemoval_KeepsAccountServedByAnotherAgent(t *testing.T) {
 	if n := d.CountRows(t, "fairlead_account", "NOT removing"); n != 2 {
 		t.Errorf("the database has %d accounts", n)
 	}
+}
+
+func TestRemoval_KeepsAccountOfAnotherOwner(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, storetest.Migrated(t), "b", cache.Options{})
+	owner := identity.Identity{Name: "owner", Patterns: []string{"*"}}
+	_, err := w.registry.Declare(t.Context(), &linkv1.Agent{Name: "owner"}, owner, nil,
+		[]*linkv1.Account{{Name: "limited", Namespaces: []string{"web"}}, {Name: sharedTokenAccount}})
+	must.NoError(t, err)
+	for account, token := range map[string]identity.TokenSpec{
+		"limited":          {Patterns: owner.Patterns, IssuerPatterns: owner.Patterns},
+		sharedTokenAccount: {Patterns: owner.Patterns},
+	} {
+		other, _ := w.connectWaitingAgent(token, link.Current)
+		other.removeAccount(account)
+		if !w.hasAccount(account) {
+			t.Errorf("another agent removed account %s", account)
+		}
+	}
+}
+
+func testManagerLosesAccountToForeignGroup(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, "b", cache.Options{})
+	shop := []string{"shop"}
+	a, _ := w.connectWaitingAgent(identity.TokenSpec{Patterns: shop, ManagerPatterns: shop}, link.Current)
+	a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
+		Accounts: []*linkv1.Account{{Name: "shop"}}}}})
+	a.awaitAttached("shop")
+
+	_, err := w.registry.Declare(t.Context(), &linkv1.Agent{Name: "operator"}, identity.Identity{Patterns: shop}, nil,
+		[]*linkv1.Account{{Name: "shop", Labels: prodGroups()[0].Labels}})
+	must.NoError(t, err)
+	a.awaitFrame("the rejection", func(f *linkv1.SessionDown) bool {
+		return f.GetVerdict() != nil && !f.GetVerdict().GetAccepted()
+	})
 }
 
 func TestRemoval_RemovesAccountDroppedByAllReplicas(t *testing.T) {

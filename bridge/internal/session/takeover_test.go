@@ -7,11 +7,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -46,6 +48,24 @@ func testStandbyTakesOver(t *testing.T, d *storetest.DB) {
 		second.awaitAttached("a")
 		next = second
 	}
+}
+
+func testOutdatedTakeover(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
+	w := newFixtureWith(t, d, "b", cache.Options{}, func(cfg *session.Config) { cfg.TakeoverDelay = time.Hour })
+	holder := w.connect("holder", "a")
+	epoch := holder.awaitAttached("a").GetEpoch()
+	next := w.connect("next", "a")
+	next.awaitStandby("a")
+
+	w.service.TakeOver("a", epoch+100)
+	next.awaitStandby("a")
+	if held := accountsPerHolder(t, d); held["holder"] != 1 {
+		t.Fatalf("a takeover from an outdated epoch moved the account: %v", held)
+	}
+	w.service.TakeOver("a", epoch)
+	next.awaitAttached("a")
+	holder.awaitFrame("the loss", func(f *linkv1.SessionDown) bool { return f.GetDetached().GetEpoch() == epoch })
 }
 
 func testWithdrawnAccountHandover(t *testing.T, d *storetest.DB) {
