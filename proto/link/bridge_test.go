@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -102,6 +103,20 @@ func TestBridge_ClosesOnProtocolError(t *testing.T) {
 			b.ReceivedInventory(startTime, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1})
 		},
 		"change that has no type": func(b *Bridge) { b.ReceivedInventory(startTime, batchFrame(1, &linkv1.Change{})) },
+		"changes (limit": func(b *Bridge) {
+			b.startWrite(b.accounts["prod"], inventoryStep{frame: batchFrame(1, make([]*linkv1.Change, maxBatchChanges+1)...)})
+		},
+		"unrequested identity proof": func(b *Bridge) {
+			b.ReceivedSession(startTime, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{}})
+		},
+		"not reading the responses": func(b *Bridge) {
+			for range 100 {
+				declareAccounts(b, "prod", "denied")
+				b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Accepted: true}, {Account: "denied"}}, nil)
+				declareAccounts(b, "prod")
+				acceptProd(b)
+			}
+		},
 		"without its first page": func(b *Bridge) {
 			b.ReceivedInventory(startTime, pageFrame(1, false, true))
 		},
@@ -148,7 +163,9 @@ func declareAccounts(b *Bridge, names ...string) {
 func TestBridge_RequiresHelloWithInstance(t *testing.T) {
 	anonymous := helloFrame()
 	anonymous.GetHello().Agent = nil
-	for name, frame := range map[string]*linkv1.SessionUp{"not hello": {}, "no instance": anonymous} {
+	long := helloFrame()
+	long.GetHello().Agent.Instance = strings.Repeat("i", maxNameBytes+1)
+	for name, frame := range map[string]*linkv1.SessionUp{"not hello": {}, "no instance": anonymous, "limit": long} {
 		b, err := NewBridge(startTime, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1),
 			LinkID: modelLinkID})
 		if err != nil {
@@ -189,6 +206,39 @@ func TestBridge_LimitsDeclarationsAndFacts(t *testing.T) {
 	if f := actionsOfType[StoreFacts](drainBridgeActions(b)); len(f) != 1 ||
 		!strings.Contains(f[0].Facts.GetProblem(), "; restrict the account to specific namespaces") {
 		t.Errorf("oversized facts were not replaced: %v", f)
+	}
+}
+
+func TestBridge_StoresFactsOnlyOfAcceptedAccountsWithinSessionLimit(t *testing.T) {
+	b := newTestBridge(t, nil)
+	version := strings.Repeat("v", maxClusterInfoBytes-100)
+	report := func(account string) []StoreFacts {
+		b.ReceivedSession(startTime, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{
+			Facts: &linkv1.Facts{Account: account, ServerVersion: version}}})
+		return actionsOfType[StoreFacts](drainBridgeActions(b))
+	}
+	if count := len(report("prod")) + len(report("undeclared")); count > 0 {
+		t.Errorf("stored the facts of %d accounts that are not accepted", count)
+	}
+
+	acceptProd(b)
+	drainBridgeActions(b)
+	b.clusterInfoBytes = maxSessionClusterInfoBytes + 1 // The other accounts have used up the limit.
+	if stored := report("prod"); len(stored) != 1 || stored[0].Facts.GetProblemCode() != string(reasoncode.TooLarge) {
+		t.Errorf("got %d reports beyond the session's limit, want one with the code TooLarge", len(stored))
+	}
+}
+
+func TestBridge_IgnoresAttachOfRejectedAccount(t *testing.T) {
+	invariant.Fencing(t)
+	b := newTestBridge(t, nil)
+	acceptProd(b)
+	b.Reconsider(startTime)
+	b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Reason: "denied"}}, nil)
+	b.AttachDone(startTime, AttachResult{Account: "prod", Epoch: 1})
+	b.ReceivedInventory(startTime, batchFrame(1, putRow(podType, "a", nil)))
+	if writes := actionsOfType[Write](drainBridgeActions(b)); len(writes) > 0 {
+		t.Errorf("got %v for a rejected account", writes)
 	}
 }
 

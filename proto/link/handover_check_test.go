@@ -61,4 +61,10 @@ func TestAgent_LimitsHandoverChecks(t *testing.T) {
 		sendHandoverCheck(a, &linkv1.HandoverCheck{})
 	}
 	expectProblem(&linkv1.HandoverCheck{})
+	for range maxHandoverChecks + 1 {
+		sendHandoverCheck(a, &linkv1.HandoverCheck{})
+	}
+	if a.session.isOpen() {
+		t.Error("the agent queues results without a limit for a bridge that does not read them")
+	}
 }

@@ -585,3 +585,56 @@ func TestOperations_StartsOnlyInRequestedSession(t *testing.T) {
 		}
 	}
 }
+
+func TestOperations_StartsOnlyInCapableSession(t *testing.T) {
+	for _, sessions := range [][]string{{"old"}, {"old", "new"}, {"new", "old"}} {
+		o, _ := NewOperations(OperationsConfig{})
+		for _, id := range sessions {
+			o.SetCapability(id, map[string]Capability{"old": Current - 1, "new": Current}[id])
+			o.Open(startTime, id, id)
+			o.Serve(startTime, id, "prod", id == "old")
+		}
+		if err := o.Submit(startTime, Request{ID: "a", Account: "prod", Operation: &linkv1.Operation{},
+			Deadline: startTime.Add(time.Minute), MinimumCapability: Current}); err != nil {
+			t.Fatal(err)
+		}
+		hasCapableSession := len(sessions) > 1
+		finished, _ := o.NextEvent().(Finished)
+		isRejected := finished.Outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED
+		if o.Busy("old") || o.Busy("new") != hasCapableSession || isRejected == hasCapableSession {
+			t.Errorf("sessions %v: the old one is busy: %t; got %v", sessions, o.Busy("old"), finished.Outcome)
+		}
+	}
+}
+
+func TestLedger_AbandonedOperationCancelsOnlyReadAndNeverRestarts(t *testing.T) {
+	invariant.AtMostOnce(t)
+	for _, isMutation := range []bool{false, true} {
+		a, now := newConnectedAgent(t, LedgerConfig{})
+		start := newStartFrame("a", isMutation, 0, 1<<20)
+		a.ReceivedOperation(now, start)
+		drainAgentActions(a)
+		a.ReceivedOperation(now, &linkv1.OperationDown{Id: "a", Frame: &linkv1.OperationDown_Received{
+			Received: &linkv1.Received{}}})
+		a.ReceivedOperation(now, start)
+		actions := drainAgentActions(a)
+		isCanceled := len(actionsOfType[CancelOperation](actions)) > 0
+		if isCanceled == isMutation || len(actionsOfType[StartOperation](actions)) > 0 {
+			t.Errorf("mutation %t: got %+v", isMutation, actions)
+		}
+	}
+}
+
+func TestAgent_IgnoresAttachAtEarlierEpoch(t *testing.T) {
+	invariant.Fencing(t)
+	a, now := newConnectedAgent(t, LedgerConfig{})
+	a.ReceivedSession(now, &linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{
+		Verdict: &linkv1.AccountVerdict{Account: "prod", Accepted: true}}})
+	for _, epoch := range []uint64{2, 1} {
+		a.ReceivedSession(now, &linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{
+			Attached: &linkv1.Attached{Account: "prod", Epoch: epoch}}})
+	}
+	if epoch := a.accounts["prod"].epoch; epoch != 2 {
+		t.Errorf("the account is at epoch %d, want 2", epoch)
+	}
+}
