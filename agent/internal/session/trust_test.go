@@ -204,6 +204,8 @@ func TestTrust_RejectsInvalidSettings(t *testing.T) {
 		{TLSTrust{CAPin: strings.Repeat("ab", 32)}, "b:1", "clouddriver.tls.pin"},
 		{TLSTrust{CAPin: "sha256:" + strings.Repeat("zz", 32)}, "b:1", "clouddriver.tls.pin"},
 		{TLSTrust{CAFile: empty + "-absent"}, "b:1", "clouddriver.tls.cacertFile: open "},
+		{TLSTrust{CAPin: ","}, "b:1", "clouddriver.tls.pin"},
+		{TLSTrust{ProxyTerminatesTLS: true}, "b:1", "clouddriver.tls.pin"},
 		{TLSTrust{CAFile: empty}, "b:1", "contains no PEM certificate"},
 		{TLSTrust{}, "bridge", `clouddriver.grpc: invalid value "bridge": must be host:port`},
 	} {
