@@ -59,7 +59,9 @@ func testOutdatedTakeover(t *testing.T, d *storetest.DB) {
 	next.awaitStandby("a")
 
 	w.service.TakeOver("a", epoch+100)
-	next.awaitStandby("a")
+	next.awaitFrame("the result", func(f *linkv1.SessionDown) bool {
+		return f.GetAttached() != nil || f.GetDetached() != nil
+	})
 	if held := accountsPerHolder(t, d); held["holder"] != 1 {
 		t.Fatalf("a takeover from an outdated epoch moved the account: %v", held)
 	}

@@ -75,6 +75,20 @@ func servePeer(t *testing.T, config *tls.Config, service peerv1.PeerServiceServe
 	return listener.Addr().String()
 }
 
+// A team sees a problem only if it can see all of the problem's accounts.
+func TestProbe_NeverSendsPartialAccountList(t *testing.T) {
+	accounts := problem.NewAccountList(slices.Repeat([]string{"a"}, 20_000)...)
+	server := peer.NewServer(nil, nil, nil, nil, nil, func() []problem.Finding {
+		return slices.Repeat([]problem.Finding{{Accounts: accounts}}, 2)
+	})
+	response, err := server.Probe(t.Context(), nil)
+	must.NoError(t, err)
+	if first, second := response.GetProblems()[0], response.GetProblems()[1]; len(first.GetAccounts()) != 20_000 ||
+		len(second.GetAccounts()) != 0 {
+		t.Errorf("got %d and %d accounts, want all and none", len(first.GetAccounts()), len(second.GetAccounts()))
+	}
+}
+
 func TestProbe_ReportsOnlyLastingFailuresOfLiveBridges(t *testing.T) {
 	t.Parallel()
 	database := storetest.Start(t)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +68,28 @@ func TestDirectory_ReconcilesTablesWithSessions(t *testing.T) {
 	dir.RemoveSession("s1")
 	want = nil
 	must.Eventually(t, 30*time.Second, "the session is gone", rowsMatch)
+}
+
+// An incomplete refresh would make connected agents look disconnected.
+func TestRefresh_ReportsEveryFailedStatement(t *testing.T) {
+	t.Parallel()
+	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
+	proxy := storetest.Migrated(t).NewFaultProxy(t)
+	opts := Options{Store: proxy.DB.Open(t), BridgeName: "one", Log: slog.New(slog.DiscardHandler)}
+	for position := 1; ; position++ {
+		proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement})
+		err := New(opts).Refresh(t.Context())
+		statements := proxy.Statements()
+		if position > len(statements) {
+			must.NoError(t, err)
+			return
+		}
+		failed := statements[position-1]
+		hasFallback := strings.Contains(failed, "FROM fairlead_change") // A digest replaces an unreadable log.
+		if err == nil && !hasFallback {
+			t.Errorf("the refresh succeeded although %.100q failed", failed)
+		}
+	}
 }
 
 func TestDirectory_SeesSessionsOnOtherBridges(t *testing.T) {
