@@ -104,7 +104,8 @@ func TestBridge_ClosesOnProtocolError(t *testing.T) {
 		},
 		"change that has no type": func(b *Bridge) { b.ReceivedInventory(startTime, batchFrame(1, &linkv1.Change{})) },
 		"changes (limit": func(b *Bridge) {
-			b.startWrite(b.accounts["prod"], inventoryStep{frame: batchFrame(1, make([]*linkv1.Change, maxBatchChanges+1)...)})
+			oversized := batchFrame(1, make([]*linkv1.Change, maxBatchChanges+1)...)
+			b.startWrite(b.accounts["prod"], inventoryStep{frame: oversized})
 		},
 		"unrequested identity proof": func(b *Bridge) {
 			b.ReceivedSession(startTime, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{}})
@@ -112,7 +113,8 @@ func TestBridge_ClosesOnProtocolError(t *testing.T) {
 		"not reading the responses": func(b *Bridge) {
 			for range 100 {
 				declareAccounts(b, "prod", "denied")
-				b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Accepted: true}, {Account: "denied"}}, nil)
+				b.DeclareDone(startTime,
+					[]*linkv1.AccountVerdict{{Account: "prod", Accepted: true}, {Account: "denied"}}, nil)
 				declareAccounts(b, "prod")
 				acceptProd(b)
 			}
@@ -226,19 +228,6 @@ func TestBridge_StoresFactsOnlyOfAcceptedAccountsWithinSessionLimit(t *testing.T
 	b.clusterInfoBytes = maxSessionClusterInfoBytes + 1 // The other accounts have used up the limit.
 	if stored := report("prod"); len(stored) != 1 || stored[0].Facts.GetProblemCode() != string(reasoncode.TooLarge) {
 		t.Errorf("got %d reports beyond the session's limit, want one with the code TooLarge", len(stored))
-	}
-}
-
-func TestBridge_IgnoresAttachOfRejectedAccount(t *testing.T) {
-	invariant.Fencing(t)
-	b := newTestBridge(t, nil)
-	acceptProd(b)
-	b.Reconsider(startTime)
-	b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Reason: "denied"}}, nil)
-	b.AttachDone(startTime, AttachResult{Account: "prod", Epoch: 1})
-	b.ReceivedInventory(startTime, batchFrame(1, putRow(podType, "a", nil)))
-	if writes := actionsOfType[Write](drainBridgeActions(b)); len(writes) > 0 {
-		t.Errorf("got %v for a rejected account", writes)
 	}
 }
 

@@ -79,15 +79,15 @@ func TestAnswerChallenge_SignsOnlyForPinnedBridge(t *testing.T) {
 }
 
 func TestCredentials_SendTokenOnlyIfNoCertificateCanBeUsed(t *testing.T) {
-	const token, refusal = "authorization", "fairlead-dynamic-accounts"
+	const token, nonce, refusal = "authorization", proof.NonceMetadata, "fairlead-dynamic-accounts"
 	pin := newTestCA(t).pin()
 	for name, c := range map[string]struct {
 		cfg  Config
 		want []string
 	}{
 		"TLS":                  {Config{}, nil},
-		"proxy":                {Config{Trust: TLSTrust{CAPin: pin, ProxyTerminatesTLS: true}}, []string{proof.NonceMetadata}},
-		"plaintext with a pin": {Config{Plaintext: true, Trust: TLSTrust{CAPin: pin}}, []string{proof.NonceMetadata}},
+		"proxy":                {Config{Trust: TLSTrust{CAPin: pin, ProxyTerminatesTLS: true}}, []string{nonce}},
+		"plaintext with a pin": {Config{Plaintext: true, Trust: TLSTrust{CAPin: pin}}, []string{nonce}},
 		"plaintext":            {Config{Plaintext: true}, []string{token}},
 		"own accounts only":    {Config{OwnAccountsOnly: true}, []string{refusal}},
 	} {

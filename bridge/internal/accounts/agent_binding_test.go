@@ -195,6 +195,7 @@ func TestAgentBinding_ReplacesOnlyDisconnectedAccount(t *testing.T) {
 // definedAccounts has a dynamic definition for every name.
 type definedAccounts struct {
 	isTeamOwned bool
+	labels      map[string]string
 	// unservable and servableErr are the results of CheckServable.
 	unservable               string
 	servableErr, describeErr error
@@ -207,7 +208,7 @@ func (d definedAccounts) CheckServable(context.Context, string) (string, error) 
 }
 
 func (d definedAccounts) Describe(string) (accounts.DynamicAccountInfo, error) {
-	return accounts.DynamicAccountInfo{Exists: true, IsTeamOwned: d.isTeamOwned}, d.describeErr
+	return accounts.DynamicAccountInfo{Exists: true, IsTeamOwned: d.isTeamOwned, Labels: d.labels}, d.describeErr
 }
 
 func TestAgentBinding_LimitsRemoval(t *testing.T) {

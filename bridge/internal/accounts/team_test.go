@@ -22,7 +22,8 @@ import (
 var (
 	operatorAgent = sharedTokenAgent{prefixScope: prefixScope{""}}
 	managerAgent  = sharedTokenAgent{prefixScope: prefixScope{"shop"}, manager: []string{"shop*"}}
-	teamAgent     = sharedTokenAgent{prefixScope: prefixScope{"sho"}, manager: []string{"shop*"}, team: []string{"shop*"}}
+	teamAgent     = sharedTokenAgent{prefixScope: prefixScope{"sho"}, manager: managerAgent.manager,
+		team: managerAgent.manager}
 )
 
 func groupLabel(group string) map[string]string { return map[string]string{"group": group} }
@@ -48,6 +49,7 @@ func testRoleLimits(t *testing.T, d *storetest.DB) {
 	plain, dynamic := &linkv1.Account{}, &linkv1.Account{Dynamic: 1}
 	limited, foreign := &linkv1.Account{Namespaces: []string{"web"}}, &linkv1.Account{Labels: groupLabel("foreign")}
 	limitedForeign := &linkv1.Account{Labels: foreign.GetLabels(), Namespaces: limited.GetNamespaces()}
+	olderTeamAgent := sharedTokenAgent{prefixScope: prefixScope{""}, team: teamAgent.team}
 	type step struct {
 		agent       sharedTokenAgent
 		declaration *linkv1.Account
@@ -59,27 +61,38 @@ func testRoleLimits(t *testing.T, d *storetest.DB) {
 		isAccepted bool
 		err        error
 	}{
-		"own group":            {steps: []step{{managerAgent, &linkv1.Account{Labels: groupLabel("own")}}}, isAccepted: true},
+		"own group": {steps: []step{{managerAgent, &linkv1.Account{Labels: groupLabel("own")}}},
+			isAccepted: true},
 		"join foreign group":   {steps: []step{{managerAgent, foreign}}},
 		"join mixed group":     {steps: []step{{managerAgent, &linkv1.Account{Labels: groupLabel("mixed")}}}},
-		"older team token":     {steps: []step{{sharedTokenAgent{prefixScope: prefixScope{""}, team: teamAgent.team}, foreign}}},
+		"older team token":     {steps: []step{{olderTeamAgent, foreign}}},
 		"relabel":              {steps: []step{{managerAgent, plain}, {managerAgent, foreign}}},
 		"leave foreign group":  {steps: []step{{operatorAgent, foreign}, {managerAgent, plain}}},
 		"serve foreign member": {steps: []step{{operatorAgent, foreign}, {managerAgent, foreign}}},
-		"serve lost member":    {steps: []step{{managerAgent, plain}, {operatorAgent, foreign}, {managerAgent, foreign}}},
-		"operator joins":       {steps: []step{{operatorAgent, limitedForeign}}, isAccepted: true},
+		"serve lost member": {steps: []step{{managerAgent, plain}, {operatorAgent, foreign},
+			{managerAgent, foreign}}},
+		"defined labels": {steps: []step{{managerAgent, dynamic}},
+			definition: definedAccounts{labels: foreign.GetLabels()}},
+		"operator joins": {steps: []step{{operatorAgent, limitedForeign}}, isAccepted: true},
 
-		"lift own limit":      {steps: []step{{teamAgent, limited}, {teamAgent, plain}}, isAccepted: true},
-		"lift foreign limit":  {steps: []step{{operatorAgent, limited}, {teamAgent, plain}}},
-		"lift adopted limit":  {steps: []step{{teamAgent, plain}, {operatorAgent, limited}, {teamAgent, plain}}},
-		"foreign kubeconfig":  {steps: []step{{teamAgent, dynamic}}, definition: definedAccounts{}},
-		"own kubeconfig":      {steps: []step{{teamAgent, dynamic}}, definition: definedAccounts{isTeamOwned: true}, isAccepted: true},
-		"lift through others": {steps: []step{{operatorAgent, limited}, {operatorAgent, dynamic}}, definition: definedAccounts{isTeamOwned: true}},
+		"lift own limit":     {steps: []step{{teamAgent, limited}, {teamAgent, plain}}, isAccepted: true},
+		"lift foreign limit": {steps: []step{{operatorAgent, limited}, {teamAgent, plain}}},
+		"lift adopted limit": {steps: []step{{teamAgent, plain}, {operatorAgent, limited}, {teamAgent, plain}}},
+		"foreign kubeconfig": {steps: []step{{teamAgent, dynamic}},
+			definition: definedAccounts{}},
+		"own kubeconfig": {steps: []step{{teamAgent, dynamic}},
+			definition: definedAccounts{isTeamOwned: true}, isAccepted: true},
+		"lift through others": {steps: []step{{operatorAgent, limited}, {operatorAgent, dynamic}},
+			definition: definedAccounts{isTeamOwned: true}},
 
-		"unservable":         {steps: []step{{operatorAgent, dynamic}}, definition: definedAccounts{unservable: "deleted"}},
-		"unknown servable":   {steps: []step{{operatorAgent, dynamic}}, definition: definedAccounts{servableErr: io.EOF}, err: io.EOF},
-		"unknown to team":    {steps: []step{{teamAgent, plain}}, definition: definedAccounts{describeErr: io.EOF}, err: io.EOF},
-		"unknown to manager": {steps: []step{{managerAgent, plain}}, definition: definedAccounts{describeErr: io.EOF}, err: io.EOF},
+		"unservable": {steps: []step{{operatorAgent, dynamic}},
+			definition: definedAccounts{unservable: "deleted"}},
+		"unknown servable": {steps: []step{{operatorAgent, dynamic}},
+			definition: definedAccounts{servableErr: io.EOF}, err: io.EOF},
+		"unknown to team": {steps: []step{{teamAgent, plain}},
+			definition: definedAccounts{describeErr: io.EOF}, err: io.EOF},
+		"unknown to manager": {steps: []step{{managerAgent, plain}},
+			definition: definedAccounts{describeErr: io.EOF}, err: io.EOF},
 	} {
 		account := "shop-" + strings.ReplaceAll(name, " ", "-")
 		for i, s := range c.steps {
@@ -113,7 +126,8 @@ func testForeignGroupMember(t *testing.T, d *storetest.DB) {
 			if r.IsLostToForeignGroup(agent, nil, name) != isDenied {
 				t.Errorf("%s, %s: want the loss of the account to be %t", name, agent.Subject(), isDenied)
 			}
-			reason, err := r.CheckAssignment(t.Context(), agent, accounts.Candidate{Name: name, Labels: groupLabel(group)})
+			candidate := accounts.Candidate{Name: name, Labels: groupLabel(group)}
+			reason, err := r.CheckAssignment(t.Context(), agent, candidate)
 			if err != nil || (reason != "") != isDenied {
 				t.Errorf("%s, %s: the assignment got %q, %v", name, agent.Subject(), reason, err)
 			}

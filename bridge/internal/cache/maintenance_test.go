@@ -38,8 +38,9 @@ func fencedCalls(ctx context.Context, w *cache.Writer) map[string]maintenanceCal
 // seedHandover gives account "a" a retained row, a link, and polled rows with relationships. It returns the fence.
 func seedHandover(t *testing.T, b *fixture, d *storetest.DB) store.Fence {
 	app, owner := newKey("applications", "", "shop"), newKey("replicaSet", "web", "r")
-	for _, table := range []string{"pod", "pod_rel", "replicaSet", "replicaSet_rel", "applications", "applications_rel"} {
-		d.Exec(t, "DELETE FROM cats_v1_"+table)
+	for _, table := range []string{"cats_v1_pod", "cats_v1_replicaSet", "cats_v1_applications"} {
+		d.Exec(t, "DELETE FROM "+table)
+		d.Exec(t, "DELETE FROM "+table+"_rel")
 	}
 	b.mustWrite("a", b.attach("a"), putRowChange("a", podKey("old"), "1"), putLinkChange(podKey("old"), owner))
 	d.Exec(t, `INSERT INTO fairlead_return VALUES ('a', 'release', 'preparing', '', 1)`)
@@ -55,9 +56,9 @@ func seedHandover(t *testing.T, b *fixture, d *storetest.DB) store.Fence {
 
 func newHandoverFixture(t *testing.T, d *storetest.DB) *fixture {
 	b := newFixture(t, d, cache.Options{VerifyEntriesPerSecond: 1e6})
-	for _, table := range []string{"pod", "replicaSet", "applications"} {
-		must.NoError(t, b.store.EnsureTables(t.Context(), "cats_v1_"+table, "cats_v1_"+table+"_rel"))
-	}
+	b.mustWrite("a", b.attach("a"), putRowChange("a", podKey("p"), "1"), // The first write creates the tables.
+		putRowChange("a", newKey("replicaSet", "web", "r"), "1"),
+		putRowChange("a", newKey("applications", "", "a"), ""))
 	return b
 }
 
@@ -80,8 +81,8 @@ func testFencedMaintenance(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-// testStatementFailures fails each statement of each call in turn. A call may still succeed, because writes are retried,
-// but only with the results and effects that it has without a failure.
+// testStatementFailures fails each statement of each call in turn. A call may still succeed, because writes are
+// retried, but only with the results and effects that it has without a failure.
 func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	proxy := d.NewFaultProxy(t)
 	b := newHandoverFixture(t, proxy.DB)

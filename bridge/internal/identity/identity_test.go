@@ -447,7 +447,8 @@ func testTokenKinds(t *testing.T, d *storetest.DB) {
 		agent, certificateErr := tokens.AgentIdentity(ctx, id)
 		agentErr := errorOf(tokens.Authenticate(ctx, secret))
 		if (userErr == nil) != isUser || (agentErr != nil) != isUser || (certificateErr != nil) != isUser {
-			t.Errorf("%+v: as a user: %v; as an agent: %v; in a certificate: %v", spec, userErr, agentErr, certificateErr)
+			t.Errorf("%+v: as a user: %v; as an agent: %v; in a certificate: %v",
+				spec, userErr, agentErr, certificateErr)
 		}
 		if user.Role != spec.Role || !slices.Equal(agent.ManagerPatterns(), spec.ManagerPatterns) ||
 			!slices.Equal(agent.TeamPatterns(), spec.IssuerPatterns) {
@@ -514,7 +515,7 @@ func testStatementFailures(t *testing.T, d *storetest.DB) {
 				must.NoError(t, err)
 				break
 			}
-			if err == nil || errors.Is(err, identity.ErrUnauthenticated) {
+			if err == nil || errors.Is(err, identity.ErrUnauthenticated) || errors.Is(err, identity.ErrTokenNotFound) {
 				t.Errorf("%s: got %v after %.100q failed", name, err, statements[position-1])
 			}
 		}

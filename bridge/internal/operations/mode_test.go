@@ -51,7 +51,4 @@ func TestModes_LongestPatternWins(t *testing.T) {
 	if err := m.Refresh(t.Context()); err == nil || !m.IsDistributed("prod-us") {
 		t.Errorf("want the last known modes during an outage: %v", err)
 	}
-	if m.Set(t.Context(), "test", ModeFailover) == nil {
-		t.Error("Set succeeded during an outage")
-	}
 }

@@ -78,7 +78,9 @@ func testOutcomeOmitsSecretValues(t *testing.T, d *storetest.DB) {
 	for kind, keepsValue := range map[string]bool{"Secret": false, "ConfigMap": true} {
 		op := newApply(`{"kind":"` + kind + `","data":{"password":"hunter2-password"}}`)
 		for _, outcome := range []*linkv1.Outcome{
-			{Failures: []*linkv1.Failure{{Message: message}}}, {Warnings: []string{message}}, {Notes: []string{message}},
+			{Failures: []*linkv1.Failure{{Message: message}}},
+			{Warnings: []string{message}},
+			{Notes: []string{message}},
 		} {
 			outcome.State = linkv1.Outcome_STATE_DONE
 			ended := w.runAsync(t.Context(), "a", op, asMutation, io.Discard)

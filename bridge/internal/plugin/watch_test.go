@@ -51,8 +51,8 @@ func TestWatchAccounts_IsIncompleteUntilDatabaseIsVerified(t *testing.T) {
 		s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
 		for _, isRight := range []bool{false, true} {
 			s.opts.UsesRightDatabase = func(context.Context) bool { return isRight }
-			response := httptest.NewRecorder()
-			s.Handler().ServeHTTP(response, e.newStreamRequest(must.Context(t, time.Second), "WatchAccounts", struct{}{}))
+			ctx, response := must.Context(t, time.Second), httptest.NewRecorder()
+			s.Handler().ServeHTTP(response, e.newStreamRequest(ctx, "WatchAccounts", struct{}{}))
 			if f := readFrame(t, response.Body); f.end || f.Complete != isRight {
 				t.Errorf("right database %t: got %+v", isRight, f)
 			}

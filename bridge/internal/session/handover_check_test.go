@@ -118,7 +118,8 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 		must.NoError(t, must.Receive(t, waitTimeout, "the result", outsideGroup))
 
 		_, agent = p.home.connectWaitingAgent(identity.TokenSpec{Patterns: []string{sharedTokenAccount}}, link.Current)
-		shared := &linkv1.HandoverCheck{Account: sharedTokenAccount, Assign: &linkv1.Assign{Account: sharedTokenAccount}}
+		shared := &linkv1.HandoverCheck{Account: sharedTokenAccount,
+			Assign: &linkv1.Assign{Account: sharedTokenAccount}}
 		expectError(caller.startHandoverCheck(ctx, agent, shared), identity.OwnAccountsOnlyReason)
 	}
 

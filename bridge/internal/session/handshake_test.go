@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"math/big"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -66,6 +67,9 @@ func TestHandshake_WaitsForSlot(t *testing.T) {
 		creds := s.TransportCredentials(&tls.Config{SessionTicketsDisabled: true,
 			Certificates: []tls.Certificate{*newSelfSignedCertificate(t)}})
 		slots := creds.(trackingCredentials).handshakeSlots
+		if cap(slots) != runtime.GOMAXPROCS(0) {
+			t.Fatalf("got %d slots, want one for each CPU", cap(slots))
+		}
 		for range cap(slots) {
 			slots <- struct{}{}
 		}

@@ -36,6 +36,7 @@ func TestSession_WithDatabase(t *testing.T) {
 		{"restores the sync state when an agent resumes after a bridge restart", testResumeRestoresSyncState},
 		{"a standby takes over whenever the holder disconnects", testStandbyTakesOver},
 		{"a takeover needs the current epoch of the holder", testOutdatedTakeover},
+		{"another key of a shared token cannot continue a process", testSharedTokenCannotContinueProcess},
 		{"two bridges do not keep displacing each other", testTakeoverAcrossBridges},
 		{"replicas on two bridges share accounts with minimal moves", testReplicasShareAccounts},
 		{"a process keeps its accounts when it moves to another bridge", testProcessMovesToAnotherBridge},

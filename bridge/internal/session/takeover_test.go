@@ -70,6 +70,30 @@ func testOutdatedTakeover(t *testing.T, d *storetest.DB) {
 	holder.awaitFrame("the loss", func(f *linkv1.SessionDown) bool { return f.GetDetached().GetEpoch() == epoch })
 }
 
+// An instance ID gives access to the operations of a process, so a shared token alone must not be enough to use it.
+func testSharedTokenCannotContinueProcess(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, "b", cache.Options{})
+	_, token, err := w.tokens.Create(t.Context(), []string{sharedTokenAccount}, 0, "")
+	must.NoError(t, err)
+	w.openAuthenticated = func() *fakeAgent {
+		key, chain := w.enroll(t, token)
+		return w.openWithProof(t, key, chain)
+	}
+	owner := w.connect("same", sharedTokenAccount)
+	owner.awaitAttached(sharedTokenAccount)
+	w.connect("same", sharedTokenAccount).awaitFrame("the rejection", func(f *linkv1.SessionDown) bool {
+		return f.GetClose() != nil || f.GetVerdict() != nil
+	})
+	owner.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
+		Removed: []string{"other"}}}})
+	end := owner.awaitFrame("a response", func(f *linkv1.SessionDown) bool {
+		return f.GetClose() != nil || f.GetVerdict().GetRemoved()
+	})
+	if end.GetClose() != nil {
+		t.Errorf("an agent with another key replaced the session: %v", end)
+	}
+}
+
 func testWithdrawnAccountHandover(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, "b", cache.Options{})
 	holder := w.connect("holder", "a", "b")

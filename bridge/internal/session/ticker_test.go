@@ -57,7 +57,8 @@ func TestSessionTicker_DrainsOrClosesSessionOfInvalidIdentity(t *testing.T) {
 		"accounts added": {identity.Identity{Revalidate: failWith(identity.ErrAccountsAdded)}, drained},
 		"rules changed":  {identity.Identity{Revalidate: failWith(identity.ErrRulesChanged)}, linkv1.Close_CODE_RETRY},
 		"revoked":        {identity.Identity{Revalidate: failWith(io.EOF)}, linkv1.Close_CODE_REFUSED},
-		"key refused":    {identity.Identity{CheckKey: func(string) error { return io.EOF }}, linkv1.Close_CODE_REFUSED},
+		"key refused": {identity.Identity{CheckKey: func(string) error { return io.EOF }},
+			linkv1.Close_CODE_REFUSED},
 	} {
 		machine, err := link.NewBridge(time.Now(), link.BridgeConfig{Session: "s", Secret: "x", Format: 1,
 			Rand: rand.New(rand.NewPCG(1, 1)), LinkID: linkID})
@@ -71,6 +72,9 @@ func TestSessionTicker_DrainsOrClosesSessionOfInvalidIdentity(t *testing.T) {
 			sessionWriter: stopped, actionWorker: stopped, notifierWorker: stopped}
 		sess.ctx, sess.cancel = context.WithCancel(t.Context())
 
+		if expiry := c.identity.ExpiresAt; !expiry.IsZero() && sess.nextTickAt(time.Now()).After(expiry) {
+			t.Errorf("%s: no tick is due at the expiry", name)
+		}
 		s.ticker.visit(tickVisit{session: sess, needsTick: true})
 		frame := machine.NextSession()
 		if frame.GetClose().GetCode() != c.want || (frame.GetDrain() != nil) != (c.want == drained) {

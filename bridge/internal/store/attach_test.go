@@ -94,7 +94,8 @@ func testSuspendedAccount(t *testing.T, d *storetest.DB) {
 				t.Errorf("%s: the attach from epoch %d got %v, want %v", account, resumeEpoch, err, c.attachErr)
 			}
 		}
-		if _, err := s.PutAccount(ctx, account, "{}", "agent", store.AccountPreconditions{}); !errors.Is(err, c.declareErr) {
+		_, err = s.PutAccount(ctx, account, "{}", "agent", store.AccountPreconditions{})
+		if !errors.Is(err, c.declareErr) {
 			t.Errorf("%s: the declaration got %v, want %v", account, err, c.declareErr)
 		}
 	}

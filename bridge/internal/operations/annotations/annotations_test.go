@@ -51,7 +51,7 @@ func TestGuard_RejectsOnlyInvalidAnnotations(t *testing.T) {
 		"JSON patch of all annotations": {want: badWait,
 			args: jsonPatch + `[{"op":"replace","path":"/metadata/annotations","value":{"fairlead.io/wait":"yes"}}]`},
 		"JSON patch of the metadata": {want: badWait,
-			args: jsonPatch + `[{"op":"replace","path":"/metadata","value":{"annotations":{"fairlead.io/wait":"yes"}}}]`},
+			args: jsonPatch + `[{"op":"add","path":"/metadata","value":{"annotations":{"fairlead.io/wait":"yes"}}}]`},
 		"JSON removal": {args: jsonPatch + `[{"op":"remove","path":"/metadata/annotations/fairlead.io~1wiat"}]`},
 	} {
 		t.Run(name, func(t *testing.T) {

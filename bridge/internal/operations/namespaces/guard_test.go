@@ -24,14 +24,17 @@ func TestGuard_KeepsTeamsWithinNamespacesOfEveryAccount(t *testing.T) {
 	registry := accounts.New(accounts.Options{Store: storetest.Migrated(t).Open(t), Log: log,
 		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters",
 		Directory: directory.New(directory.Options{Log: log})})
-	_, err := registry.Declare(t.Context(), &linkv1.Agent{Name: "agent"}, identity.Identity{Patterns: []string{"*"}}, nil,
+	scope := identity.Identity{Patterns: []string{"*"}}
+	_, err := registry.Declare(t.Context(), &linkv1.Agent{Name: "agent"}, scope, nil,
 		[]*linkv1.Account{{Name: "open"}, {Name: "limited", Namespaces: []string{"shop"}}})
 	must.NoError(t, err)
 	all := catalog.New(registry, func(string) *linkv1.CachePolicy { return nil }, nil)
 
 	team := call.WithCaller(t.Context(), call.Caller{IsTeam: true})
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: "secret", Namespace: "billing"}}}
-	for name, want := range map[string]error{"open": nil, "limited": namespaces.ErrDenied, "unknown": namespaces.ErrDenied} {
+	for name, want := range map[string]error{
+		"open": nil, "limited": namespaces.ErrDenied, "unknown": namespaces.ErrDenied,
+	} {
 		must.NoError(t, namespaces.RejectCommand(t.Context(), all, []string{name}, op, false))
 		if err := namespaces.RejectCommand(team, all, []string{"open", name}, op, false); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", name, err, want)
