@@ -13,7 +13,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -343,5 +345,9 @@ func testStoppedWriter(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	if _, _, err := w.Digest(t.Context(), "a", podGroup, cache.VerifyRateLimited); !errors.Is(err, cache.ErrStopped) {
 		t.Errorf("digest after stop: %v", err)
+	}
+	_, err := w.Sweep(must.Context(t, time.Minute), store.Fence{Account: "a"}, podGroup, []string{"web/x"})
+	if !errors.Is(err, cache.ErrStopped) {
+		t.Errorf("sweep after stop: %v", err)
 	}
 }

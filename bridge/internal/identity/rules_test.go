@@ -164,21 +164,12 @@ func signCertificate(t *testing.T, template, parent *x509.Certificate, key, sign
 
 // fakeIssuer is an OIDC provider.
 type fakeIssuer struct {
+	userInfo   map[string]any
 	t          *testing.T
 	server     *httptest.Server
 	keys       atomic.Pointer[jose.JSONWebKeySet]
 	signer     jose.Signer
 	keyFetches atomic.Int64
-	userInfo   map[string]any
-}
-
-func (i *fakeIssuer) Issuer() string { return i.server.URL }
-
-func (i *fakeIssuer) UserInfo(context.Context, string, time.Time) (map[string]any, error) {
-	if i.userInfo == nil {
-		return nil, identity.ErrUnavailable
-	}
-	return i.userInfo, nil
 }
 
 func newFakeIssuer(t *testing.T) *fakeIssuer {
@@ -220,6 +211,15 @@ func (i *fakeIssuer) token(audience string, ttl time.Duration, claims map[string
 		i.t.Fatal(err)
 	}
 	return text
+}
+
+func (i *fakeIssuer) Issuer() string { return i.server.URL }
+
+func (i *fakeIssuer) UserInfo(context.Context, string, time.Time) (map[string]any, error) {
+	if i.userInfo == nil {
+		return nil, identity.ErrUnavailable
+	}
+	return i.userInfo, nil
 }
 
 // withInvalidSignature replaces a token's signature with an invalid one.

@@ -250,6 +250,13 @@ func TestExecute_CancelsWhenCallerDisconnects(t *testing.T) {
 	}
 }
 
+// The router cancels an operation whose output cannot be written.
+func TestFrameWriter_ReportsDisconnectedCaller(t *testing.T) {
+	if _, err := (&frameWriter{err: io.EOF}).Write([]byte("output")); !errors.Is(err, io.EOF) {
+		t.Errorf("got %v, want the stream's error", err)
+	}
+}
+
 func TestExecute_RecoversFromPanic(t *testing.T) {
 	e := startServer(t, newFakeRegistry(newAccount("a")),
 		runnerFunc(func(context.Context, string, *linkv1.Operation, call.Options, io.Writer) (*linkv1.Outcome, error) {
