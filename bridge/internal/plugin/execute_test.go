@@ -90,6 +90,11 @@ func TestExecute_ReportsFailuresAsExitCodes(t *testing.T) {
 			t.Errorf("%s: %+v", test.line, x)
 		}
 	}
+	resumed := executeRequest("a", "delete", "pod", "absent")
+	resumed["resume"] = "token"
+	if x := e.execute(resumed); x.exit != "code=1 killed=<nil>" {
+		t.Errorf("Clouddriver would repeat a command that an earlier attempt has started: %+v", x)
+	}
 }
 
 func TestExecute_ReportsUnknownAccount(t *testing.T) {
@@ -242,6 +247,13 @@ func TestExecute_CancelsWhenCallerDisconnects(t *testing.T) {
 	case <-canceled:
 	case <-time.After(time.Minute):
 		t.Error("the operation was not canceled")
+	}
+}
+
+// The router cancels an operation whose output cannot be written.
+func TestFrameWriter_ReportsDisconnectedCaller(t *testing.T) {
+	if _, err := (&frameWriter{err: io.EOF}).Write([]byte("output")); !errors.Is(err, io.EOF) {
+		t.Errorf("got %v, want the stream's error", err)
 	}
 }
 

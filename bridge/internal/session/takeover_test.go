@@ -7,11 +7,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -45,6 +47,50 @@ func testStandbyTakesOver(t *testing.T, d *storetest.DB) {
 		next.disconnect()
 		second.awaitAttached("a")
 		next = second
+	}
+}
+
+func testOutdatedTakeover(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
+	w := newFixtureWith(t, d, "b", cache.Options{}, func(cfg *session.Config) { cfg.TakeoverDelay = time.Hour })
+	holder := w.connect("holder", "a")
+	epoch := holder.awaitAttached("a").GetEpoch()
+	next := w.connect("next", "a")
+	next.awaitStandby("a")
+
+	w.service.TakeOver("a", epoch+100)
+	next.awaitFrame("the result", func(f *linkv1.SessionDown) bool {
+		return f.GetAttached() != nil || f.GetDetached() != nil
+	})
+	if held := accountsPerHolder(t, d); held["holder"] != 1 {
+		t.Fatalf("a takeover from an outdated epoch moved the account: %v", held)
+	}
+	w.service.TakeOver("a", epoch)
+	next.awaitAttached("a")
+	holder.awaitFrame("the loss", func(f *linkv1.SessionDown) bool { return f.GetDetached().GetEpoch() == epoch })
+}
+
+// An instance ID gives access to the operations of a process, so a shared token alone must not be enough to use it.
+func testSharedTokenCannotContinueProcess(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, "b", cache.Options{})
+	_, token, err := w.tokens.Create(t.Context(), []string{sharedTokenAccount}, 0, "")
+	must.NoError(t, err)
+	w.openAuthenticated = func() *fakeAgent {
+		key, chain := w.enroll(t, token)
+		return w.openWithProof(t, key, chain)
+	}
+	owner := w.connect("same", sharedTokenAccount)
+	owner.awaitAttached(sharedTokenAccount)
+	w.connect("same", sharedTokenAccount).awaitFrame("the rejection", func(f *linkv1.SessionDown) bool {
+		return f.GetClose() != nil || f.GetVerdict() != nil
+	})
+	owner.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
+		Removed: []string{"other"}}}})
+	end := owner.awaitFrame("a response", func(f *linkv1.SessionDown) bool {
+		return f.GetClose() != nil || f.GetVerdict().GetRemoved()
+	})
+	if end.GetClose() != nil {
+		t.Errorf("an agent with another key replaced the session: %v", end)
 	}
 }
 
