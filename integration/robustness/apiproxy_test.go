@@ -128,8 +128,8 @@ func (p *apiProxy) listWrites() []write {
 	return slices.Clone(p.writes)
 }
 
-// suspendWatches ends all watches, and holds new ones until resume is called. The held watches then ask for a resource
-// version that the API server has compacted, so the agent has missed changes and must list again.
+// suspendWatches ends all watches, and holds new ones until resume is called. The held watches then expire, so the
+// agent has missed changes and must list again.
 func (p *apiProxy) suspendWatches() (resume func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -159,15 +159,18 @@ func (p *apiProxy) serveWatch(w http.ResponseWriter, r *http.Request, next http.
 		delete(p.watches, r)
 	}()
 
-	forwarded := r.Clone(ctx)
-	if resumed != nil {
-		select {
-		case <-resumed:
-		case <-ctx.Done():
-		}
-		query := r.URL.Query()
-		query.Set("resourceVersion", "1")
-		forwarded.URL.RawQuery = query.Encode()
+	if resumed == nil {
+		next.ServeHTTP(w, r.WithContext(ctx))
+		return
 	}
-	next.ServeHTTP(w, forwarded)
+	select {
+	case <-resumed:
+	case <-ctx.Done():
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = io.WriteString(w, expiredEvent) // The agent may be gone.
 }
+
+// expiredEvent fakes the API server's response to a compacted version. Its watch cache outlasts a real compaction.
+const expiredEvent = `{"type":"ERROR","object":{"kind":"Status","apiVersion":"v1","status":"Failure",` +
+	`"message":"too old resource version","reason":"Expired","code":410}}` + "\n"

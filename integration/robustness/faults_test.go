@@ -81,7 +81,7 @@ func faultKinds() []*faultKind {
 		kind(disruptive, "pause a bridge", bridges, beyondSilence, pauseProcess),
 		kind(disruptive, "kill a replica", replicas, 7*time.Second, killProcess),
 		kind(disruptive, "pause an agent", agents, beyondSilence, pauseProcess),
-		kind(disruptive, "kill an agent", agents, brief, killProcess),
+		kind(disruptive, "kill the sole agent", components(agentProcess, soleAgent), brief, killDuringWrite),
 		kind(disruptive, "kill a plugin host", hosts, 0, killProcess),
 		kind(disruptive, "partition the sole agent", components(agentPath, soleAgent), beyondWait, cut),
 		kind(disruptive, "leave connections half-open", agentPaths, beyondSilence, injectNetwork(presets["half-open"])),
@@ -119,6 +119,17 @@ func killProcess(t *testing.T, h *history, f fault) {
 	must.NoError(t, h.Stop(t.Context(), f.target.name, f.target.index, true))
 	time.Sleep(f.duration)
 	must.NoError(t, h.Start(t.Context(), f.target.name, f.target.index))
+}
+
+// killDuringWrite kills the sole agent while the API server has one of its writes, unless other faults prevent writes.
+func killDuringWrite(t *testing.T, h *history, f fault) {
+	ctx := must.Context(t, agentWaitTimeout)
+	for h.apis[soleAccount].pendingWrites.Load() == 0 {
+		if !sleep(ctx, 10*time.Millisecond) {
+			break
+		}
+	}
+	killProcess(t, h, f)
 }
 
 func restartProcess(t *testing.T, h *history, f fault) {
