@@ -110,7 +110,7 @@ func runHistory(t *testing.T, i *install, p plan, totals counts) {
 	h.checkSecrets(t)
 
 	if p.previous != nil {
-		h.switchProgram(t, *p.previous, testenv.Programs(t))
+		h.switchProgram(t, *p.previous, h.programs)
 	}
 	h.deleteResources(t)
 }

@@ -46,7 +46,9 @@ type install struct {
 	hosts   []*testenv.REST
 	dsn     string
 
-	admins []adminClient
+	// programs has the current builds by name.
+	programs map[string]string
+	admins   []adminClient
 	// kube reaches the API server without a proxy.
 	kube  dynamic.Interface
 	db    *sql.DB
@@ -76,6 +78,7 @@ func newInstall(t *testing.T) *install {
 	_, err := i.JoinConfiguredAgent(t.Context(), func(config map[string]any) { i.configureAgent(config, soleAgent) })
 	must.NoError(t, err)
 
+	i.programs = testenv.Programs(t)
 	i.bridges, i.dsn = slices.Clone(i.Bridges), i.MySQL.DSN
 	for n, bridge := range i.bridges {
 		admin, err := bridge.AdminClient()
