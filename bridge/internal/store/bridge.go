@@ -54,10 +54,11 @@ func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
 }
 
 // RecordBridgeHeartbeat records that the bridge is alive. It updates only the bridge's own row, so it never waits for
-// another bridge's lock.
+// another bridge's lock. It also writes the addresses, because a restore can bring back those of an earlier process.
 func (s *Store) RecordBridgeHeartbeat(ctx context.Context, b Bridge) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, capacity, started, heartbeat, logged_heartbeat) VALUES (?, ?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, `+nowExpression+`)
- ON DUPLICATE KEY UPDATE heartbeat = VALUES(heartbeat), logged_heartbeat = VALUES(heartbeat), capacity = VALUES(capacity)`, b.Name, b.Version, b.Address, b.AgentAddress, b.CapacityJSON)
+ ON DUPLICATE KEY UPDATE version = VALUES(version), address = VALUES(address), agents = VALUES(agents),
+ heartbeat = VALUES(heartbeat), logged_heartbeat = VALUES(heartbeat), capacity = VALUES(capacity)`, b.Name, b.Version, b.Address, b.AgentAddress, b.CapacityJSON)
 	return err
 }
 
