@@ -33,7 +33,7 @@ func FindOtherInstallation(ctx context.Context, cfg *config.Config, s *store.Sto
 
 	return Finding{Check: CheckKeyFile, Level: Fault, Code: reasoncode.Mismatch,
 		Text: fmt.Sprintf("another installation uses this database: %s has a CA that was encrypted with a different "+
-			"key, and a cache in the table namespace %q, but this bridge's cache.tableNamespace is %q",
-			s.Address(), joinNames(others), namespace),
+			"key, and a cache in the table namespaces %q, but this bridge's cache.tableNamespace is %q",
+			s.Address(), others, namespace),
 		Fix: SeparateDatabaseFix + ". If this bridge belongs to that installation, correct cache.tableNamespace"}, true
 }

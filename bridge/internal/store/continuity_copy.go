@@ -33,13 +33,14 @@ func (m Mark) counterCreatedAt() int64 {
 }
 
 // isFromCopy reports whether a mark that the database lacks was never committed to it. That is so if other bridges were
-// using this database both when the mark's counter was created and when the mark was issued, and have lost nothing.
+// using this database both when the mark's counter was created and when the mark was issued, and have lost
+// nothing since.
 func (s *Store) isFromCopy(ctx context.Context, tx *sql.Tx, mark Mark, state continuityState) (bool, error) {
 	if state.counterValue != 0 {
 		return false, nil // The mark's bridge has used this database, which lacks its later writes.
 	}
-	if state.lastLoss >= mark.counterCreatedAt() {
-		return false, nil // The counter can be part of that loss.
+	if state.lastLoss >= mark.Value {
+		return false, nil // The mark can be part of that loss.
 	}
 
 	own := s.marks.ownMark()

@@ -52,6 +52,7 @@ func TestReturnedMark_FromCopyOfDatabase(t *testing.T) {
 		"the original has no restore":              testReturnFromCopy,
 		"nor after its bridge has restarted":       testReturnFromCopyAfterRestart,
 		"nor after the copy has recorded one":      testReturnFromRestoredCopy,
+		"nor after a failover of the original":     testReturnFromCopyAfterFailover,
 		"nor if the copy runs an older release":    testReturnFromOlderRelease,
 		"the copy has lost the original's writes":  testMoveToCopy,
 		"so has a copy whose bridge started later": testMoveToOlderCopy,
@@ -78,6 +79,22 @@ func testReturnFromCopyAfterRestart(f copyFixture) {
 	f.laterMark(restarted)
 	restarted.ReturnMark(agent)
 	f.expectNoLoss(restarted)
+}
+
+func testReturnFromCopyAfterFailover(f copyFixture) {
+	lost := f.laterMark(f.originalBridge)
+	f.original.Exec(f.t, "UPDATE fairlead_continuity SET mark = mark - 1 WHERE id = ?", lost.Counter)
+	f.laterMark(f.originalBridge)
+	f.laterMark(f.originalBridge)
+	if n := f.original.CountRows(f.t, "fairlead_audit", "action = 'database.failover'"); n != 1 {
+		f.t.Fatalf("got %d failovers, want 1", n)
+	}
+
+	f.originalBridge.ReturnMark(f.laterMark(f.copyBridge))
+	f.laterMark(f.originalBridge)
+	f.originalBridge.ExpireConfirmation()
+	f.laterMark(f.originalBridge)
+	expectRestores(f.t, f.original, f.originalBridge, 0)
 }
 
 func testReturnFromRestoredCopy(f copyFixture) {
