@@ -122,6 +122,9 @@ func testStoredGroups(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		putLinkChange(app, podKey("p")), putRowChange("a", newKey("My-Kind.example.com", "", "x"), "1"))
 	b.mustWrite("b", 1, putRowChange("b", newKey("service", "web", "s"), "1"),
 		putLinkChange(newKey("service", "web", "s"), replicaSet))
+	// An administrator's copies have the prefix of cache tables, but not the columns that their names suggest.
+	d.Exec(t, "CREATE TABLE cats_v1_service_rel_bak AS SELECT * FROM cats_v1_service_rel")
+	d.Exec(t, "CREATE TABLE cats_v1_old_rel AS SELECT id FROM cats_v1_service")
 	groups, err := b.writer.StoredGroups(t.Context(), "a")
 	if err != nil {
 		t.Fatal(err)

@@ -178,10 +178,11 @@ func (s *Store) CachingAgents(ctx context.Context, table string, links bool) ([]
 }
 
 // CacheTables lists the row tables and the link tables of Clouddriver's cache. It omits the two template tables from
-// which the others are created, and the markers' tables.
+// which the others are created, the markers' tables, and tables that only have such a name.
 func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err error) {
 	names, err := collectStrings(s.db.QueryContext(ctx,
-		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%' ORDER BY table_name`))
+		`SELECT table_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%'
+ AND column_name = CASE WHEN table_name LIKE '%\_rel' THEN 'rel_agent' ELSE 'agent' END ORDER BY table_name`))
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot list cache tables: %w", err)
 	}
