@@ -13,10 +13,7 @@ import (
 
 func TestRevocation_ReachesRestartedBridgeAfterSequenceReset(t *testing.T) {
 	t.Parallel()
-	d := storetest.Migrated(t)
-	if !d.IsPostgres {
-		t.Skip("only PostgreSQL has sequences")
-	}
+	d := storetest.StartPostgres(t).NewMigratedDatabase(t)
 	stopped := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	stopped.WaitForReady()
 	var token adminv1.CreateTokenResponse

@@ -2,7 +2,7 @@
 // cache converges.
 //
 // TestHistories_KeepPromises runs random histories on real bridges, agents, API server and database, and on the real
-// jar in two plugin hosts. Its oracle knows only what callers were told, what the API server received, and what the
+// jar in two plugin hosts. Its oracle knows only the reported outcomes, what the API server received, and what the
 // tables contain. The other tests are the cases that a history cannot express: they need a Clouddriver, another
 // topology, or an exact order of events.
 package robustness

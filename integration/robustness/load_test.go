@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -22,7 +21,7 @@ import (
 // scriptInterval is how often the load starts a script. It does not wait for results, so a fault never pauses it.
 const scriptInterval = 350 * time.Millisecond
 
-// outcome is what a caller was told about an operation.
+// outcome is the reported result of an operation.
 type outcome string
 
 const (
@@ -246,6 +245,8 @@ func (o *operation) command() (stdin string, arguments []string) {
 	}
 }
 
+var notStartedPattern = regexp.MustCompile(`nothing was changed|was not started`)
+
 // unknownPattern matches Fairlead's advice for an unknown outcome, and kubectl's errors for a lost response.
 var unknownPattern = regexp.MustCompile(
 	`check the resource before you retry|Unable to connect to the server|(Post|Patch|Put|Delete) "http`)
@@ -258,7 +259,9 @@ func runJob(ctx context.Context, host *testenv.REST, account, stdin string,
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return notStarted, "", err.Error()
 	}
-	if err != nil {
+	if exception, ok := errors.AsType[*testenv.StatusError](err); ok {
+		job.Error = exception.Error() // The plugin throws for an unstarted delete.
+	} else if err != nil {
 		return unknown, "", err.Error() // The host was killed.
 	}
 
@@ -266,7 +269,7 @@ func runJob(ctx context.Context, host *testenv.REST, account, stdin string,
 	switch {
 	case job.Result == "SUCCESS":
 		return succeeded, output, job.Error
-	case job.Killed, strings.Contains(job.Error, "nothing was changed"): // Clouddriver retries a killed command.
+	case job.Killed, notStartedPattern.MatchString(job.Error): // Clouddriver retries a killed command.
 		return notStarted, output, job.Error
 	case unknownPattern.MatchString(job.Error):
 		return unknown, output, job.Error

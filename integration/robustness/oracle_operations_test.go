@@ -20,7 +20,7 @@ type effect struct {
 	account string
 }
 
-// checkOperations compares what each caller was told with what the API server received.
+// checkOperations compares each reported outcome with what the API server received.
 func (h *history) checkOperations(t *testing.T) {
 	await(t, "delayed writes", func(context.Context) error {
 		for _, api := range h.apis {
@@ -77,7 +77,7 @@ func findCause(operations []*operation, name string, w write) *operation {
 	return nil
 }
 
-// checkOutcome returns an error unless the caller was told the truth.
+// checkOutcome returns an error unless the reported outcome is true.
 func checkOutcome(o *operation, effects []effect) error {
 	for _, e := range effects {
 		if e.account != o.script.account {
@@ -168,13 +168,14 @@ func (h *history) checkOperationHistory(t *testing.T) {
 		}
 	}
 	await(t, "the operation history", func(ctx context.Context) error {
-		const query = "SELECT COUNT(*) FROM fairlead_operation WHERE outcome = 'succeeded' AND verb <> 'get' AND target LIKE ?"
+		const query = `SELECT COUNT(*) FROM fairlead_operation
+ WHERE outcome = 'succeeded' AND verb <> 'get' AND target LIKE ?`
 		var got int
 		if err := h.db.QueryRowContext(ctx, query, fmt.Sprintf("%%h%dr%%", h.plan.seed)).Scan(&got); err != nil {
 			return err
 		}
 		if got != want {
-			return fmt.Errorf("it has %d successful changes, but callers were told of %d", got, want)
+			return fmt.Errorf("it has %d successful changes, but callers saw %d", got, want)
 		}
 		return nil
 	})
