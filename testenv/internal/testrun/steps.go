@@ -189,6 +189,13 @@ func imageKubectlStep() Step {
 	return step
 }
 
+// convergenceGateStep runs only the first sequences, because groups are not part of the main job.
+func convergenceGateStep() Step {
+	step := suiteStep("convergence")
+	step.Env = []string{"FAIRLEAD_TEST_SEQUENCES=10"}
+	return step
+}
+
 // convergenceSoakStep runs the property test of groups with many more sequences than the gate does.
 func convergenceSoakStep() Step {
 	step := suiteStep("convergence")

@@ -77,7 +77,7 @@ func ciTier(root string, unit []string) Plan {
 		{Required: true, Jobs: jobs(), Steps: quickChecks()},
 		// Long suites come first, so that none of them runs alone at the end.
 		{Jobs: jobs(), Steps: []Step{
-			inBackground(lintStep()), raced, robustness, suiteStep("convergence"), deferred,
+			inBackground(lintStep()), raced, robustness, convergenceGateStep(), deferred,
 			withSkipPattern(suiteStep("compat"), longCompatTestsPattern), postgresGateStep(),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("cachefields"), suiteStep("replay"),
 			packagerStep(), suiteStep("badinput"),
