@@ -325,6 +325,11 @@ func TestInventory_WritesFirstOfCollidingIDs(t *testing.T) {
 		return newManifest(t, "rbac.authorization.k8s.io/v1", "Role", "ns/"+name, `{"rules":["`+rule+`"]}`)
 	}
 	expectChanges(t, mustPut(t, inv, role("admin", "1")), "put row role ns/admin")
+	for _, table := range inv.tables {
+		if index := table.foldedTables.byFoldedPath; len(index) > 0 {
+			t.Errorf("an ID without a collision uses memory in the index of %s: %v", table.typ, index)
+		}
+	}
 	expectChanges(t, mustPut(t, inv, role("Admin", "1")), "put row role ns/Admin", "delete row role ns/admin")
 	expectChanges(t, mustPut(t, inv, role("ädmin", "1")))
 	expectChanges(t, mustPut(t, inv, role("ädmin", "2")))

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/base64"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv/fakekube"
+	"k8s.io/client-go/rest"
 )
 
 // newFakeKubeFixture returns a fixture on a fake API server that supports fault injection, and valid credentials for
@@ -221,5 +223,22 @@ func TestAuthCheck_AcceptsAccountThatCachesNoKind(t *testing.T) {
 	})
 	if problem, err := f.cluster.checkCredentials(t.Context()); problem.code != "" || err != nil {
 		t.Errorf("got the problem %q and the error %v", problem, err)
+	}
+}
+
+func TestUnauthorizedMessage_NamesExpiryAndFix(t *testing.T) {
+	t.Parallel()
+	const rejected = "API server prod rejected the account's credentials (401 Unauthorized)"
+	expired := "e30." + base64.RawURLEncoding.EncodeToString([]byte(`{"exp":60}`)) + ".signature"
+	for _, c := range []struct{ token, hint, want string }{
+		{"opaque", "", rejected},
+		{"opaque", "update the file", rejected + "; update the file"},
+		{expired, "update the file", rejected + ": the token expired at 1970-01-01T00:01:00Z; update the file"},
+	} {
+		access := &credentials.ClusterAccess{RESTConfig: &rest.Config{BearerToken: c.token}, RejectionHint: c.hint}
+		transport := &credentialedTransport{server: "prod", access: access}
+		if got := transport.unauthorizedMessage(time.Unix(61, 0)); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
 	}
 }

@@ -97,6 +97,26 @@ func TestCachePolicy_ChangeAddsAndDropsKinds(t *testing.T) {
 	})
 }
 
+// Each signal makes the agent reconcile the account's watches.
+func TestCluster_SignalsOnlyChangedConfiguration(t *testing.T) {
+	t.Parallel()
+	c := &Cluster{configChanged: make(chan struct{}, 1)}
+	for name, set := range map[string]func(){
+		"policy":  func() { c.SetCachePolicy(&linkv1.CachePolicy{}) },
+		"standby": func() { c.SetStandby(true) },
+	} {
+		set()
+		if len(c.configChanged) == 0 {
+			t.Fatalf("the new %s was not signaled", name)
+		}
+		<-c.configChanged
+		set()
+		if len(c.configChanged) > 0 {
+			t.Fatalf("the unchanged %s was signaled", name)
+		}
+	}
+}
+
 func TestCachePolicy_IsFilteredByAccount(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -94,6 +94,23 @@ func mergedSpec(t *testing.T, live, manifest string) map[string]any {
 	return spec
 }
 
+func TestPrepareMerge_RejectsUnreadableLiveState(t *testing.T) {
+	for want, replacer := range map[string]*strings.Replacer{
+		"last applied configuration of web": strings.NewReplacer("ANNOTATION",
+			`,"kubectl.kubernetes.io/last-applied-configuration":"{"`),
+		"managedFields of web": strings.NewReplacer("ANNOTATION", "", `"f:selector"`, `"k:selector"`),
+	} {
+		live := &unstructured.Unstructured{}
+		if err := live.UnmarshalJSON([]byte(replacer.Replace(liveDeployment))); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err := prepareMerge(live, live.DeepCopy(), "kubectl-client-side-apply")
+		if err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("got %v, want an error about the %s", err, want)
+		}
+	}
+}
+
 func TestPrepareMerge_RemovesOnlyUnsharedFields(t *testing.T) {
 	const empty = `,"kubectl.kubernetes.io/last-applied-configuration":""`
 	recorded := strings.Replace(empty, `""`, strconv.Quote(
