@@ -456,6 +456,7 @@ func testStatementFailures(t *testing.T, d *storetest.DB) {
 		for position := 1; ; position++ {
 			accountCount++
 			name := fmt.Sprint("a", accountCount)
+			d.Exec(t, "DELETE FROM fairlead_hold") // BlockNewAccounts leaves its lock, which would fail later calls.
 			proxy.InjectFault(0, storetest.Fault{})
 			_, err := declareName(name)
 			must.NoError(t, err)
