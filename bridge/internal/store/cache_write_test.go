@@ -85,10 +85,19 @@ func testErrorClassification(t *testing.T, d *storetest.DB) {
 		RowsToPut: []store.Row{{ID: "x", CachingAgent: "a", Body: "\xff\xfe"}}}); !store.IsInvalidData(err) {
 		t.Errorf("a body with invalid UTF-8: %v", err)
 	}
-	if err := write(store.TableChange{RowTable: "cats_v1_gone", RowsToPut: []store.Row{{ID: "x"}}}); !store.IsNoTable(
-		err) ||
-		store.IsInvalidData(err) {
-		t.Errorf("a missing table: %v", err)
+	// PostgreSQL aborts the transaction after any error, but only the first error has the cause.
+	rows := []store.Row{{ID: "x"}}
+	for name, change := range map[string]store.TableChange{
+		"lock rows":    {RowsToPut: rows, EvictedByClouddriver: true},
+		"put rows":     {RowsToPut: rows},
+		"delete rows":  {RowsToDelete: rows},
+		"put links":    {LinksToPut: []store.Link{{UUID: "x"}}},
+		"delete links": {LinkUUIDsToDelete: []string{"x"}},
+	} {
+		change.RowTable, change.LinkTable = "cats_v1_gone", "cats_v1_gone_rel"
+		if err := write(change); !store.IsNoTable(err) || store.IsInvalidData(err) {
+			t.Errorf("%s in a missing table: %v", name, err)
+		}
 	}
 }
 

@@ -47,6 +47,8 @@ func TestCheckCommand_AllowsOnlyTheAccountsNamespaces(t *testing.T) {
 		{"rollout restart deploy/web -n billing", "", foreign},
 		{"create -o json -f - -n shop", other, foreign},
 		{"replace -o json -f -", own + other, foreign},
+		{apply, other + own, foreign},
+		{"get ns/billing ns/shop -n shop -o json", "", foreign},
 		{apply + " -l a=b", other, foreign},
 		{apply, "kind: List\napiVersion: v1\nitems: [" + own + "]\n---\n" +
 			"kind: List\napiVersion: v1\nitems: [" + other + "]", foreign},
@@ -67,6 +69,8 @@ func TestCheckCommand_AllowsOnlyTheAccountsNamespaces(t *testing.T) {
 		{"get roles.iam -n shop -o json", "", unknown},
 		{"delete namespace shop", "", "changes a Namespace"},
 		{apply, manifest("v1", "Namespace", "shop"), "changes a Namespace"},
+		{apply, manifest("v1", "Namespace", "shop") + own, "changes a Namespace"},
+		{apply, own + "[", "not a valid"},
 		{apply, "[", "not a valid"},
 	} {
 		op, isMutation, err := kubectl.Parse(strings.Fields(c.command), []byte(c.stdin))
