@@ -312,8 +312,11 @@ func (brokenWriter) Write([]byte) (int, error) { return 0, errors.New("nobody li
 func TestRun_FailsOnOutputError(t *testing.T) {
 	t.Parallel()
 	env := newTestEnv(t)
-	for _, s := range []step{list("cm", "", ""), get("cm", "kube-root-ca.crt")} {
-		o := env.execute(t.Context(), s.op(env.agentNS), brokenWriter{})
+	tables := list("cm", "", "").op(env.agentNS)
+	tables.GetList().Table = true
+	for _, op := range []*linkv1.Operation{list("cm", "", "").op(env.agentNS), tables,
+		get("cm", "kube-root-ca.crt").op(env.agentNS)} {
+		o := env.execute(t.Context(), op, brokenWriter{})
 		if len(o.GetFailures()) != 1 || !strings.Contains(o.GetFailures()[0].GetMessage(), "nobody listens") {
 			t.Error(o)
 		}

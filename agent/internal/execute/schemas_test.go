@@ -54,3 +54,33 @@ func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 		t.Errorf("an operation that was canceled while it waited: %v", err)
 	}
 }
+
+func TestSchemas_ReportUnusableResponse(t *testing.T) {
+	t.Parallel()
+	env := newTestEnv(t)
+	const index, document = "/openapi/v3", "/openapi/v3/apis/apps/v1"
+	for _, c := range []struct {
+		path, body, want string
+		status           int
+	}{
+		{index, "", "OpenAPI index: the server has asked", http.StatusUnauthorized},
+		{index, "{", "OpenAPI index: unexpected end", http.StatusOK},
+		{index, "{}", "no OpenAPI document for apps/v1", http.StatusOK},
+		{document, "", "the server has asked", http.StatusUnauthorized},
+		{document, "{", "OpenAPI document for apps/v1: ", http.StatusOK},
+	} {
+		faulty := newUnwatchedEnv(t, loadAdminConfig(t, env.kubeconfig), func(r *http.Request) *http.Response {
+			if r.URL.Path != c.path {
+				return nil
+			}
+			response, _ := jsonResponse(c.status, c.body)
+			return response
+		})
+		root := openAPIRoot{ctx: t.Context(), schemas: faulty.executor.schemas,
+			client: faulty.cluster.Client(t.Context())}
+		_, err := root.GVSpec(schema.GroupVersion{Group: "apps", Version: "v1"})
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s returned %d %q: got %v, want %q", c.path, c.status, c.body, err, c.want)
+		}
+	}
+}

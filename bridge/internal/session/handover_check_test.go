@@ -92,6 +92,9 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 		a.disconnect()
 		expectError(interrupted, "the agent disconnected")
 
+		agent.SessionID = "unknown"
+		expectError(caller.startHandoverCheck(ctx, agent, prod), "the agent disconnected")
+
 		_, agent = p.home.connectWaitingAgent(token, link.HandoverChecks-1)
 		expectError(caller.startHandoverCheck(ctx, agent, prod), "the agent is too old")
 
