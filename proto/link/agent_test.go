@@ -44,6 +44,15 @@ func requireDisconnect(t *testing.T, a *Agent) Disconnect {
 	return Disconnect{}
 }
 
+func TestAgent_DeclaresDuplicateAccountOnce(t *testing.T) {
+	a, served := newAgentWithAccounts(t, 1, 0, 1)
+	a.SetAccounts(startTime, []Served{served[0], served[0]}, nil)
+	a.Connected(startTime)
+	if accounts := a.NextSession().GetHello().GetAccounts(); len(accounts) != 1 {
+		t.Errorf("declared %v, want one account", accounts)
+	}
+}
+
 func TestAgent_LimitsPreviousEpochsInHello(t *testing.T) {
 	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 	if err != nil {

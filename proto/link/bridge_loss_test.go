@@ -13,3 +13,24 @@ func TestLoss_AfterResumeRequiresRestoredItems(t *testing.T) {
 		}
 	}
 }
+
+func TestIsLoss_RequiresFewerItemsThanWereInSync(t *testing.T) {
+	const agentCount = 10
+	for name, c := range map[string]struct {
+		comparison  groupComparison
+		storedCount uint64
+		want        bool
+	}{
+		"fewer":               {groupComparison{inSync: true}, 9, true},
+		"equal":               {groupComparison{inSync: true}, 10, false},
+		"more":                {groupComparison{inSync: true}, 11, false},
+		"rejected":            {groupComparison{inSync: true, hasRejections: true}, 9, false},
+		"fewer than compared": {groupComparison{inSync: true, lastComparedDigest: &Rows{Count: 9}}, 8, true},
+		"equal to compared":   {groupComparison{inSync: true, lastComparedDigest: &Rows{Count: 9}}, 9, false},
+		"out of sync":         {groupComparison{lastComparedDigest: &Rows{Count: 9}}, 8, false},
+	} {
+		if got := c.comparison.isLoss(agentCount, c.storedCount); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}

@@ -107,3 +107,20 @@ func TestLedger_AppliesAccountLimitChanges(t *testing.T) {
 		t.Fatalf("started operations: %v", counts)
 	}
 }
+
+// A repeated Start frame can extend a tombstone, but must not shorten it.
+func TestLedger_KeepsTombstoneUntilLatestDeadline(t *testing.T) {
+	const retention = time.Minute
+	for _, deadlines := range [][]time.Duration{{time.Hour, time.Second}, {time.Second, time.Hour}} {
+		cfg := LedgerConfig{Retain: retention}
+		cfg.applyDefaults()
+		ledger := newLedger(cfg, func(Action) {})
+		for _, deadline := range deadlines {
+			ledger.start(startTime, "id", &linkv1.Start{Mutation: true, DeadlineMs: toMilliseconds(deadline)}, true)
+			ledger.releaseResult("id")
+		}
+		if got := ledger.tombstones["id"].expiresAt.Sub(startTime); got != time.Hour+retention {
+			t.Errorf("deadlines %v: the tombstone expires after %s, want %s", deadlines, got, time.Hour+retention)
+		}
+	}
+}

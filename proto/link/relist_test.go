@@ -56,6 +56,7 @@ func TestAgent_SendsOnlyLatestRelistResponse(t *testing.T) {
 	}
 	a.Relisted(startTime, &linkv1.Relisted{Account: account, Id: 1})
 	a.Relisted(startTime, &linkv1.Relisted{Account: account, Id: 2})
+	a.Relisted(startTime, &linkv1.Relisted{Account: "unknown", Id: 3})
 	if frames, _ := drainSessionFrames(a); len(frames) != 1 || frames[0].GetRelisted().GetId() != 2 {
 		t.Errorf("sent %v, want only the response with ID 2", frames)
 	}

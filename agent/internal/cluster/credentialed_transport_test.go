@@ -287,6 +287,7 @@ func TestCheckIdentity_DetectsReplacedOrRestoredCluster(t *testing.T) {
 		"non-numeric revisions":        {[]string{fmt.Sprintf(list, "x100", "a"), fmt.Sprintf(list, "x90", "a")}, -1},
 		"no list permission":           {[]string{fmt.Sprintf(one, "a"), fmt.Sprintf(one, "b")}, 1},
 		"no permissions":               {[]string{"", "", fmt.Sprintf(list, "1", "a")}, -1},
+		"restored during a denial":     {[]string{fmt.Sprintf(list, "100", "a"), "", fmt.Sprintf(list, "90", "a")}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var response string

@@ -82,3 +82,19 @@ func TestSessionTicker_DrainsOrClosesSessionOfInvalidIdentity(t *testing.T) {
 		}
 	}
 }
+
+// A batched reply waits for the ticker, which is too late for a short heartbeat interval.
+func TestHeartbeat_IsBatchedOnlyAtLongInterval(t *testing.T) {
+	heartbeat := &linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{}}}
+	for interval, want := range map[time.Duration]bool{time.Second: false, minBatchedHeartbeatInterval: true} {
+		s := New(Config{Accounts: accounts.New(accounts.Options{}), HeartbeatInterval: interval,
+			Log: slog.New(slog.DiscardHandler)})
+		machine, err := link.NewBridge(time.Now(), link.BridgeConfig{Session: "s", Secret: "x", Format: 1,
+			Rand: rand.New(rand.NewPCG(1, 1)), LinkID: linkID})
+		must.NoError(t, err)
+		sess := &session{service: s, stateMachine: machine}
+		if got := sess.tryBatchHeartbeat(heartbeat); got != want {
+			t.Errorf("interval %s: got %t, want %t", interval, got, want)
+		}
+	}
+}
