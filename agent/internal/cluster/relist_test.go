@@ -42,6 +42,27 @@ func TestRelist_ReportsKindThatCannotBeListed(t *testing.T) {
 	}
 }
 
+// A kind that releases its turn too early lets all kinds stop their watches at once.
+func TestRelist_ReleasesTurnEarlyOnlyAfterFailure(t *testing.T) {
+	t.Parallel()
+	f, m := newCheckFixture(t)
+	f.cluster.timing.relistFailureDelay = 0
+	f.run()
+	f.waitForSync()
+	releasesTurn := func() (isReleased bool) {
+		f.cluster.relistKind(t.Context(), "configMap", time.Now(), func() { isReleased = true })
+		return isReleased
+	}
+	if releasesTurn() {
+		t.Error("a successful list released its turn early")
+	}
+
+	m.stubResponses(-1, isFirstPage, fixedResponse(http.StatusInternalServerError, ""))
+	if !releasesTurn() {
+		t.Error("a failing list kept its turn")
+	}
+}
+
 func TestRelist_ReportsUnfinishedList(t *testing.T) {
 	t.Parallel()
 	f, _ := newCheckFixture(t)

@@ -86,6 +86,7 @@ func testFencedMaintenance(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	proxy := d.NewFaultProxy(t)
 	b := newHandoverFixture(t, proxy.DB)
+	d.Exec(t, "CREATE TABLE cats_v1_job LIKE cats_v1_resource_template") // An empty table has no known type.
 	ctx, w, accounts := t.Context(), b.writer, []string{"a"}
 	calls := fencedCalls(ctx, w)
 	maps.Copy(calls, map[string]maintenanceCall{
@@ -114,6 +115,9 @@ func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		must.NoError(t, err)
 		isInTransaction := false
 		for i, statement := range proxy.Statements() {
+			if tableWithoutType.MatchString(statement) {
+				t.Errorf("%s queries a table without a type: %.80q", name, statement)
+			}
 			if isInTransaction { // testFaultInjection covers these statements, and each retry has a delay.
 				isInTransaction = !strings.EqualFold(statement, "COMMIT")
 				continue
@@ -126,4 +130,7 @@ func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-var transactionStart = regexp.MustCompile(`(?i)^(START TRANSACTION|BEGIN)`)
+var (
+	transactionStart = regexp.MustCompile(`(?i)^(START TRANSACTION|BEGIN)`)
+	tableWithoutType = regexp.MustCompile(`FROM .?cats_v1_(_rel)?\b`)
+)

@@ -19,6 +19,19 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
+func TestEnroll_IsUnavailableUntilAuthorityIsLoaded(t *testing.T) {
+	agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{})
+	if _, err := agents.Enroll(t.Context(), identity.EnrollRequest{}); !errors.Is(err, identity.ErrUnavailable) {
+		t.Errorf("agent: got %v, want ErrUnavailable", err)
+	}
+
+	plugins := &identity.PluginAuthenticator{Authority: func() *identity.Authority { return nil }}
+	_, err := plugins.IssueCertificate(t.Context(), newCSR(t, newECKey(t)), time.Hour, "")
+	if !errors.Is(err, identity.ErrUnavailable) {
+		t.Errorf("plugin: got %v, want ErrUnavailable", err)
+	}
+}
+
 func TestEnrollAndRotate_WithDatabase(t *testing.T) {
 	t.Parallel()
 	server := storetest.Start(t)
