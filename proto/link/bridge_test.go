@@ -54,6 +54,15 @@ func tickIfDue(b *Bridge, now time.Time) {
 	}
 }
 
+func TestDetachReason_NamesTheCause(t *testing.T) {
+	if got := detachReason("write", true, nil); !strings.HasPrefix(got, "write rejected: the account was removed") {
+		t.Errorf("fenced: got %q", got)
+	}
+	if got := detachReason("write", false, errors.New("disk full")); got != "write failed: disk full" {
+		t.Errorf("failed: got %q", got)
+	}
+}
+
 func TestBridge_NeedsNoTickWhileIdle(t *testing.T) {
 	b := newTestBridge(t, nil)
 	attachProd(b)

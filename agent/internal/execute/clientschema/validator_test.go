@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	openapiv2 "github.com/google/gnostic-models/openapiv2"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -140,6 +141,22 @@ func TestExtractSchema_RejectsIncompleteDocument(t *testing.T) {
 	for _, document := range documents {
 		if _, err := extractSchema(bytes.NewReader(document), newWidget("size").GroupVersionKind()); err == nil {
 			t.Errorf("no error for %q", document)
+		}
+	}
+}
+
+func TestParseDefinition_RejectsMalformedFields(t *testing.T) {
+	field := func(number protowire.Number, value []byte) []byte {
+		return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
+	}
+	malformed := []byte{0xff}
+	for name, encoded := range map[string][]byte{
+		"definition": malformed,
+		"schema":     field(namedSchemaValueField, malformed),
+		"extension":  field(namedSchemaValueField, field(schemaExtensionField, malformed)),
+	} {
+		if _, err := parseDefinition(encoded); err == nil {
+			t.Errorf("no error for a malformed %s", name)
 		}
 	}
 }
