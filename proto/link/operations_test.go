@@ -415,6 +415,7 @@ func TestOperations_ReassignsReturnedOperations(t *testing.T) {
 		}
 	}
 	o.Cancel(now, "cancelled", "no longer wanted")
+	o.Cancel(now, "unknown", "no longer wanted")
 	for _, id := range []string{"begun", "new", "cancelled", "unknown"} {
 		o.Returned(now, "relay", id)
 	}

@@ -67,6 +67,20 @@ func TestCatchUp_WaitsForLaggingWatch(t *testing.T) {
 	}
 }
 
+func TestCatchUp_RetriesFailedReadOfRevision(t *testing.T) {
+	f, m := newFaultFixture(t)
+	f.cluster.timing.catchUpTimeout = 200 * time.Millisecond
+	f.run()
+	f.waitForSync()
+	readsRevision := func(q url.Values) bool { return q.Get("limit") == "1" }
+	before := len(m.queries(readsRevision))
+	m.stubResponses(1, readsRevision, fixedResponse(http.StatusBadRequest, ""))
+	<-f.startCatchUp("configMap")
+	if reads := len(m.queries(readsRevision)) - before; reads < 2 {
+		t.Errorf("read the revision %d times, want a retry", reads)
+	}
+}
+
 func TestCatchUp_RelistsWhenWatchIsSilent(t *testing.T) {
 	f, m := newFaultFixture(t)
 	f.cluster.timing.catchUpTimeout = 200 * time.Millisecond

@@ -84,3 +84,21 @@ func TestSchemas_ReportUnusableResponse(t *testing.T) {
 		}
 	}
 }
+
+func TestSchemas_CachedDocumentDoesNotWaitForDownload(t *testing.T) {
+	t.Parallel()
+	env := newUnwatchedEnv(t, loadAdminConfig(t, newTestEnv(t).kubeconfig), nil)
+	apps := schema.GroupVersion{Group: "apps", Version: "v1"}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	root := openAPIRoot{ctx: ctx, schemas: env.executor.schemas, client: env.cluster.Client(ctx), createdAt: time.Now()}
+	if _, err := root.GVSpec(apps); err != nil {
+		t.Fatal(err)
+	}
+
+	root.schemas.downloadLock <- struct{}{}
+	cancel() // A wait for the lock now fails.
+	if _, err := root.GVSpec(apps); err != nil {
+		t.Error(err)
+	}
+}

@@ -149,6 +149,18 @@ func TestCertificateRule_IgnoresValuesThatImitateAttributes(t *testing.T) {
 	}
 }
 
+func TestFormatDN_EncodesOtherAttributesAsHex(t *testing.T) {
+	for want, attribute := range map[string]pkix.AttributeTypeAndValue{
+		"1.2.3=#130161": {Type: asn1.ObjectIdentifier{1, 2, 3}, Value: "a"},
+		"CN=#020107":    {Type: asn1.ObjectIdentifier{2, 5, 4, 3}, Value: 7},
+	} {
+		raw, err := asn1.Marshal(pkix.RDNSequence{{attribute}})
+		if got := identity.FormatDN(raw); err != nil || got != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+}
+
 func signCertificate(t *testing.T, template, parent *x509.Certificate, key, signer crypto.Signer) *x509.Certificate {
 	t.Helper()
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)

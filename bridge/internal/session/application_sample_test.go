@@ -2,7 +2,9 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 
@@ -19,6 +21,7 @@ type fakeApplicationTable struct {
 
 	hashes map[string][]uint64
 	reads  int
+	err    error
 }
 
 func (f *fakeApplicationTable) digest(account string) *link.Rows {
@@ -37,7 +40,7 @@ func (f *fakeApplicationTable) Digests(_ context.Context, accounts []string,
 		found[account] = store.Digest{Count: f.digest(account).Count, XOR: f.digest(account).Xor}
 		f.reads++
 	}
-	return found, nil
+	return found, f.err
 }
 
 func (f *fakeApplicationTable) Entries(_ context.Context, account string,
@@ -100,5 +103,13 @@ func TestApplicationSampler_FindsChangesWithFewReads(t *testing.T) {
 		if got := countChanged(); got != c.want {
 			t.Errorf("%s: found %d changed accounts, want %d", name, got, c.want)
 		}
+	}
+}
+
+func TestApplicationSampler_ReportsFailedRead(t *testing.T) {
+	sampler := &applicationSampler{cache: &fakeApplicationTable{err: io.EOF},
+		mayBePolled: func(string) bool { return false }}
+	if _, err := sampler.findChanged(t.Context(), map[string]*link.Rows{"a": {}}); !errors.Is(err, io.EOF) {
+		t.Errorf("got %v, want the error of the read", err)
 	}
 }

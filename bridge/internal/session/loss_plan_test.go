@@ -42,3 +42,10 @@ func TestLossPlan_CoversRareKindsAtFixedCost(t *testing.T) {
 		}
 	}
 }
+
+func TestSampleCachedAccounts_IsLimited(t *testing.T) {
+	s := &Service{cachingSessions: map[string]*session{"a": nil, "b": nil, "c": nil}}
+	if got := s.sampleCachedAccounts(2); len(got) != 2 {
+		t.Errorf("got %v, want two accounts", got)
+	}
+}

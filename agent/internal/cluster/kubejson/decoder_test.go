@@ -161,3 +161,10 @@ func FuzzJSONIsReadAsClientGoReadsIt(f *testing.F) {
 	}
 	f.Fuzz(assertMatchesClientGo)
 }
+
+func TestDecodeItem_NamesInvalidCharacter(t *testing.T) {
+	_, err := DecodeItem([]byte(`{"a":<}`), schema.GroupVersionKind{}, all)
+	if err == nil || !strings.Contains(err.Error(), `invalid character "<"`) {
+		t.Errorf("got %v, want an error that names the character", err)
+	}
+}

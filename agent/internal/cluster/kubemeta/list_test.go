@@ -69,3 +69,12 @@ func TestReadList_RejectsOversizedItem(t *testing.T) {
 		t.Errorf("got %v, want %v", err, kubejson.ErrTooLarge)
 	}
 }
+
+func TestDecodeListField_RejectsMalformedValue(t *testing.T) {
+	for _, field := range []protowire.Number{listMetadataField, listItemsField} {
+		onItem := func(item Item) { t.Errorf("got the item %v", item) }
+		if err := decodeListField(field, []byte{0xff}, &Page{}, onItem); !errors.Is(err, errInvalidProtobuf) {
+			t.Errorf("field %d: got %v, want %v", field, err, errInvalidProtobuf)
+		}
+	}
+}
