@@ -11,8 +11,8 @@ import (
 func TestBridgeHeartbeat_CorrectsRestoredRow(t *testing.T) {
 	t.Parallel()
 	s, ctx := storetest.Migrated(t).Open(t), t.Context()
-	restored := store.Bridge{Name: "b", Version: "v0.6.0", Address: "10.0.0.1:9093", AgentAddress: "10.0.0.1:9091"}
-	running := store.Bridge{Name: "b", Version: "v0.7.0", Address: "10.0.0.2:9093", AgentAddress: "10.0.0.2:9091"}
+	restored := store.Bridge{Name: "b", Version: "old", Address: "10.0.0.1:9093", AgentAddress: "10.0.0.1:9091"}
+	running := store.Bridge{Name: "b", Version: "new", Address: "10.0.0.2:9093", AgentAddress: "10.0.0.2:9091"}
 	must.NoError(t, s.RegisterBridge(ctx, restored))
 	must.NoError(t, s.RecordBridgeHeartbeat(ctx, running))
 
