@@ -22,6 +22,9 @@ func TestText_OmitsMessageIfEmbeddedManifestsAreTooLarge(t *testing.T) {
 		if strings.Contains(got, largeyaml.Secret) || !strings.Contains(got, "denied the request") {
 			t.Errorf("with %d aliases, got %q", aliases, got)
 		}
+		if got := Text(op, ""); got != "" {
+			t.Errorf("with %d aliases, an empty message became %q", aliases, got)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package redact
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -128,6 +129,45 @@ func TestFailureWithFields_CopiesNoValue(t *testing.T) {
 	} {
 		if got := FailureWithFields(&linkv1.Failure{Reason: "Invalid", Message: message}); got != want {
 			t.Errorf("%s: got %q, want %q", message, got, want)
+		}
+	}
+}
+
+func TestOutcome_RemovesValuesOfEveryOperation(t *testing.T) {
+	ops := slices.Concat(
+		operationsWithPayload("secret", `{"kind":"secret","stringData":{"a":"hunter2"}}`),
+		operationsWithPayload("template", `{"kind":"Template","objects":[{"kind":"Secret","data":{"a":"hunter2"}}]}`),
+	)
+	for _, patch := range []string{
+		`[{"op":"add","path":"/stringData/a","value":"hunter2"}]`,
+		`[{"op":"replace","path":"/data","value":{"a":"aHVudGVyMg=="}}]`,
+	} {
+		ops = append(ops, &linkv1.Operation{Operation: &linkv1.Operation_Patch{
+			Patch: &linkv1.Patch{Kind: "secret", Patch: []byte(patch)}}})
+	}
+
+	for _, op := range ops {
+		outcome := &linkv1.Outcome{Failures: []*linkv1.Failure{{Context: "in hunter2", Message: "bad hunter2"}}}
+		f := Outcome(op, outcome).GetFailures()[0]
+		if f.GetContext() != "in (omitted)" || f.GetMessage() != "bad (omitted)" {
+			t.Errorf("%v: got %v", op, f)
+		}
+	}
+}
+
+func TestOutcome_NamesMalformedValuesByPath(t *testing.T) {
+	for _, c := range []struct{ fields, reason, want string }{
+		{`"data":{"a":"hunter2!"}`, "BadRequest", "rejected (data.a must be base64)"},
+		{`"stringData":{"a":12345}`, "Invalid", "rejected (stringData.a must be a string)"},
+		{`"data":"hunter2"`, "", "rejected (data must be a map)"},
+		{`"data":{"password=hunter2":1}`, "BadRequest", "rejected"}, // An invalid key may be a misplaced value.
+		{`"data":{"a":"hunter2!"}`, "Forbidden", "rejected"},
+	} {
+		op := operationsWithPayload("secret", `{"kind":"Secret",`+c.fields+`}`)[0]
+		failure := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: c.reason, Message: "rejected"}
+		outcome := Outcome(op, &linkv1.Outcome{Failures: []*linkv1.Failure{failure}})
+		if got := outcome.GetFailures()[0].GetMessage(); got != c.want {
+			t.Errorf("%s, %s: got %q, want %q", c.fields, c.reason, got, c.want)
 		}
 	}
 }

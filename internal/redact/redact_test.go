@@ -1,9 +1,11 @@
 package redact
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -33,6 +35,7 @@ func TestMayTouchSecret_Kinds(t *testing.T) {
 			&linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: kind}}})
 	}
 	checkOperations(t, true, nil, &linkv1.Operation{})
+	checkOperations(t, true, operationsWithPayload("template", `{"objects":[{"kind":"Secret"}]}`)...)
 }
 
 func TestMayTouchSecret_Manifests(t *testing.T) {
@@ -101,6 +104,48 @@ func TestFailure_SurvivesRedactionOnRead(t *testing.T) {
 		want += " " + omittedNotice
 		if got := FailureMessage(f); got != want || HistoryReason("failed", got) != want || MemberError(got) != want {
 			t.Errorf("Failure(%v) = %q, want %q before and after a read", f, got, want)
+		}
+	}
+}
+
+func TestHoldsSecret_FindsSecretAtAnyDepth(t *testing.T) {
+	for document, want := range map[string]bool{
+		`{"kind":"Secret"}`:     true,
+		`{"kind":"SecretList"}`: true,
+		`{"kind":"Template","spec":{"objects":[{"kind":"Secret"}]}}`: true,
+		`{"kind":"ConfigMap","data":{"a":"kind: Secret"}}`:           true,
+		`{"kind":"SecretStore","spec":{"names":["Secret"]}}`:         false,
+	} {
+		var object map[string]any
+		must.NoError(t, json.Unmarshal([]byte(document), &object))
+		if got := HoldsSecret(object); got != want {
+			t.Errorf("HoldsSecret(%s) = %t", document, got)
+		}
+	}
+}
+
+func TestHistoryReason_DoesNotChangeApparentResult(t *testing.T) {
+	for _, c := range []struct{ outcome, reason, want string }{
+		{"succeeded", "", ""},
+		{"succeeded", "Invalid hunter2", WarningMessage},
+		{"failed", "Invalid hunter2", "Invalid " + omittedNotice},
+		{"future outcome", "hunter2", "Error " + omittedNotice},
+		{"unknown", "the agent disconnected", "the agent disconnected"},
+	} {
+		if got := HistoryReason(c.outcome, c.reason); got != c.want {
+			t.Errorf("HistoryReason(%q, %q) = %q, want %q", c.outcome, c.reason, got, c.want)
+		}
+	}
+}
+
+func TestMemberError_DistinguishesRejectionFromUnknownResult(t *testing.T) {
+	for problem, want := range map[string]string{
+		"":                                       "",
+		"Error from server (Forbidden): hunter2": "Forbidden " + omittedNotice,
+		"Forbidden hunter2":                      unknownResultMessage,
+	} {
+		if got := MemberError(problem); got != want {
+			t.Errorf("MemberError(%q) = %q, want %q", problem, got, want)
 		}
 	}
 }
