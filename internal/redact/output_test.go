@@ -2,6 +2,7 @@ package redact
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -49,5 +50,19 @@ func TestResources_ReturnsNothingOfInvalidJSON(t *testing.T) {
 		if got, err := Resources([]byte(content)); len(got) > 0 || !errors.Is(err, errInvalidJSON) {
 			t.Errorf("%s: got %s, %v", content, got, err)
 		}
+	}
+}
+
+func TestResources_ReplacesLastAppliedCopyOfEmbeddedSecret(t *testing.T) {
+	const (
+		template = `{"kind":"ConfigMap","data":{"secret.yaml":%q},` +
+			`"metadata":{"annotations":{"kubectl.kubernetes.io/last-applied-configuration":%q}}}`
+		secret = "apiVersion: v1\nkind: Secret\nstringData:\n  password: hunter2\n"
+	)
+	lastApplied := fmt.Sprintf(`{"kind":"ConfigMap","data":{"secret.yaml":%q}}`, secret)
+
+	got, err := Resources(fmt.Appendf(nil, template, secret, lastApplied))
+	if want := fmt.Sprintf(template, omittedValue, omittedValue); err != nil || string(got) != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
 }

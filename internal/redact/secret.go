@@ -125,8 +125,12 @@ func valueHoldsSecret(value any) bool {
 	case []any:
 		return slices.ContainsFunc(value, valueHoldsSecret)
 	case string:
-		// Remove backslashes, because JSON in a string of another JSON document has escaped quotes.
-		return strings.Contains(value, "Secret") && secretKindPattern.MatchString(strings.ReplaceAll(value, `\`, ""))
+		if !strings.Contains(value, "Secret") {
+			return false
+		}
+		// JSON in a string of another JSON document has escaped quotes, so also search without backslashes. That alone
+		// would miss YAML in JSON, because it joins "Secret" with the n of an escaped line break.
+		return secretKindPattern.MatchString(value) || secretKindPattern.MatchString(strings.ReplaceAll(value, `\`, ""))
 	}
 	return false
 }
