@@ -376,6 +376,19 @@ func TestBridge_ReattachesAfterDatabaseError(t *testing.T) {
 				Step: &linkv1.InventoryUp_Digest{Digest: &linkv1.Digest{Group: podGroup.toProto()}}})
 			b.DigestDone(startTime, DigestResult{Account: "prod", Epoch: 1, Seq: 1, Err: errUnavailable})
 		},
+		"entries": func(b *Bridge) {
+			startSnapshot(b)
+			b.EntriesDone(startTime, EntriesResult{Account: "prod", Epoch: 1, Seq: 2, Err: errUnavailable})
+		},
+		"sweep": func(b *Bridge) {
+			startSweep(b)
+			b.SweepDone(startTime, SweepResult{Account: "prod", Epoch: 1, Seq: 2, Err: errUnavailable})
+		},
+		"fenced sweep": func(b *Bridge) {
+			startSweep(b)
+			b.SweepDone(startTime, SweepResult{Account: "prod", Epoch: 1, Seq: 2, Fenced: true})
+		},
+		"fence check": func(b *Bridge) { b.Fenced(startTime, "prod", 1) },
 		"write": func(b *Bridge) {
 			b.ReceivedInventory(startTime, batchFrame(1, putRow(podType, "a", nil)))
 			b.WriteDone(startTime, WriteResult{Account: "prod", Epoch: 1, Seq: 1, Err: errUnavailable})

@@ -26,6 +26,7 @@ func TestAgent_DiscardsHandoverResultOfEarlierSession(t *testing.T) {
 	openCheckSession(a)
 	earlier := sendHandoverCheck(a, &linkv1.HandoverCheck{Id: 1})[0]
 	a.Lost(startTime, "")
+	a.FinishHandoverCheck(startTime, earlier, &linkv1.HandoverCheckResult{Problem: "disconnected"})
 	openCheckSession(a)
 	current := sendHandoverCheck(a, &linkv1.HandoverCheck{Id: 1})[0]
 
