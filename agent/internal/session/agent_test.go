@@ -26,6 +26,9 @@ type fakeBackend struct {
 	// standbyCalls receives the arguments of SetStandby. listDuration is the result of ListDuration.
 	standbyCalls chan bool
 	listDuration time.Duration
+	// catchUpErr is the result of CatchUp, and listFailures is the result of Relist.
+	catchUpErr   error
+	listFailures []*linkv1.ListFailure
 }
 
 type fakeCluster struct{ *fakeBackend }
@@ -49,7 +52,7 @@ func (s fakeCluster) SetCachePolicy(policy *linkv1.CachePolicy) {
 
 func (fakeCluster) SetOtherReplicaCaches(bool) {}
 
-func (fakeCluster) Relist(context.Context, cats.Type) []*linkv1.ListFailure { return nil }
+func (s fakeCluster) Relist(context.Context, cats.Type) []*linkv1.ListFailure { return s.listFailures }
 
 func (s fakeCluster) SetStandby(standby bool) {
 	if s.standbyCalls != nil {
@@ -59,7 +62,7 @@ func (s fakeCluster) SetStandby(standby bool) {
 
 func (s fakeCluster) ListDuration() (time.Duration, bool) { return s.listDuration, s.listDuration != 0 }
 
-func (fakeCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }
+func (s fakeCluster) CatchUp(context.Context, cats.Type, time.Time) error { return s.catchUpErr }
 
 func (fakeCluster) Status() cluster.Status { return cluster.Status{} }
 

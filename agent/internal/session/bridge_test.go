@@ -35,6 +35,8 @@ type fakeBridge struct {
 	newSessions chan *fakeSession
 	// token, if set, is the only token that is accepted.
 	token string
+	// enroll, if set, responds to enrollment requests.
+	enroll func(*agentv1.EnrolRequest) (*agentv1.EnrolResponse, error)
 
 	mu           sync.Mutex
 	sessionCount int
@@ -89,6 +91,13 @@ func readIntoChannel[U any](recv func() (*U, error)) (chan *U, func()) {
 			up <- frame
 		}
 	}
+}
+
+func (b *fakeBridge) Enrol(ctx context.Context, request *agentv1.EnrolRequest) (*agentv1.EnrolResponse, error) {
+	if b.enroll == nil {
+		return b.UnimplementedAgentServiceServer.Enrol(ctx, request)
+	}
+	return b.enroll(request)
 }
 
 func (b *fakeBridge) Session(stream agentv1.AgentService_SessionServer) error {
@@ -193,10 +202,14 @@ func (p *fakeSession) receiveHello() *linkv1.Hello {
 func (p *fakeSession) sendWelcome(credit uint64) {
 	p.t.Helper()
 	p.receiveHello()
-	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
+	p.send(p.welcomeFrame(credit))
+}
+
+func (p *fakeSession) welcomeFrame(credit uint64) *linkv1.SessionDown {
+	return &linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
 		Capability: uint32(link.Current), CatsFormat: cats.Format, Bridge: "scripted", Session: "s",
 		SessionSecret:       p.secret,
-		HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: credit, MaximumBodyBytes: 1 << 20}}})
+		HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: credit, MaximumBodyBytes: 1 << 20}}}
 }
 
 func (p *fakeSession) sendAttached(epoch uint64) {

@@ -10,7 +10,23 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/identity"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 )
+
+// issueCertificate responds to an enrollment request with a certificate from a fake CA.
+func issueCertificate(request *agentv1.EnrolRequest) (*agentv1.EnrolResponse, error) {
+	csr, err := x509.ParseCertificateRequest(request.GetCsr())
+	if err != nil {
+		return nil, err
+	}
+	_, ca, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, csr.PublicKey, ca)
+	const dayMs = 24 * 60 * 60 * 1000
+	return &agentv1.EnrolResponse{Certificates: [][]byte{der}, LifetimeMs: dayMs, RenewAfterMs: dayMs}, err
+}
 
 // newEnrolledCredential returns a credential with a certificate for token from a fake CA. store may be nil.
 func newEnrolledCredential(t *testing.T, store identity.Store, token string, now time.Time) *identity.Credential {
@@ -18,13 +34,10 @@ func newEnrolledCredential(t *testing.T, store identity.Store, token string, now
 	credential := identity.NewCredential(store, "agent")
 	request, _, err := credential.CreateCSR(t.Context())
 	must.NoError(t, err)
-	csr, err := x509.ParseCertificateRequest(request)
+	response, err := issueCertificate(&agentv1.EnrolRequest{Csr: request})
 	must.NoError(t, err)
-	_, ca, err := ed25519.GenerateKey(rand.Reader)
-	must.NoError(t, err)
-	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, csr.PublicKey, ca)
-	must.NoError(t, err)
-	must.NoError(t, credential.SetCertificate(t.Context(), now, token, [][]byte{der}, 24*time.Hour, 16*time.Hour))
+	chain := response.GetCertificates()
+	must.NoError(t, credential.SetCertificate(t.Context(), now, token, chain, 24*time.Hour, 16*time.Hour))
 	return credential
 }
 

@@ -123,6 +123,9 @@ func TestPut_BlocksWhileOutboxIsFull(t *testing.T) {
 	if err := sink.(cluster.BoundedSink).Admit(canceledCtx, func(context.Context) {}); err == nil {
 		t.Error("a full outbox reports free space")
 	}
+	if err := sink.Put(canceledCtx, newPod("extra", "")); err == nil {
+		t.Error("a full outbox accepted an object")
+	}
 	seen := map[string]bool{}
 	for len(seen) < objects {
 		f := ackUntil(t, w, "a batch", func(f *linkv1.InventoryUp) bool { return f.GetBatch() != nil })
@@ -209,7 +212,7 @@ func TestFetch_SendsOnlyExistingObjects(t *testing.T) {
 	}
 	w.mustSend(ackFrame(d))
 	w.mustSend(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: &linkv1.Want{Account: "a", Epoch: 1,
-		Group: d.GetDigest().GetGroup(), Keys: []string{"n/there", "n/gone", "n/hidden", "n/never was"}}}})
+		Group: d.GetDigest().GetGroup(), Keys: []string{"n/gone", "n/hidden", "n/never was", "n/there"}}}})
 	if keys := must.Receive(t, waitTimeout, "a fetch", fetched); len(keys) < 3 {
 		t.Errorf("asked for %v", keys)
 	}

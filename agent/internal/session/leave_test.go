@@ -44,7 +44,7 @@ func TestLeave_RetriesUntilAllAccountsAreConfirmed(t *testing.T) {
 	if got := p.receiveAccounts().GetRemoved(); !cmp.Equal(got, []string{"a", "b"}) {
 		t.Error("removed accounts:", got)
 	}
-	p.send(removalVerdict("a", ""))
+	p.send(removalVerdict("a", ""), removalVerdict("unrequested", "it belongs to another agent"))
 	p.sendClose(linkv1.Close_CODE_RETRY, "the database is away")
 
 	p = b.nextSession()

@@ -1,10 +1,12 @@
 package session
 
 import (
+	"slices"
 	"sync"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -26,4 +28,22 @@ func TestRelist_SendsNoResultAfterWatchesStop(t *testing.T) {
 		t.Errorf("an interrupted relist reported the result %v", first)
 	}
 	p.end()
+}
+
+func TestRelist_ReportsKindsThatStayIncomplete(t *testing.T) {
+	a, backend := newAttachedAccount(t)
+	a.SetWatchedKinds([]cats.Type{"pod", "service"})
+	a.Begin("service")
+	a.MarkSynced("service")
+	backend.listFailures = []*linkv1.ListFailure{{Type: "pod"}, {Type: "service"}}
+
+	s := a.session
+	s.receiveFrame(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Relist{
+		Relist: &linkv1.Relist{Account: "a", Id: 1, TimeoutMs: 60_000}}})
+	s.handlePendingActions(t.Context())
+	got := nextFrame(s, s.nextSessionFrame).GetRelisted()
+	want := []string{"applications", "clusters", "pod"}
+	if len(got.GetFailures()) != 2 || !slices.Equal(got.GetIncompleteTypes(), want) {
+		t.Errorf("got %v, want two failures and the incomplete types %q", got, want)
+	}
 }

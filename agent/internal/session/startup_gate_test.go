@@ -26,6 +26,8 @@ func TestStartupGate_ProtectsAccountsOfOtherReplicas(t *testing.T) {
 		"one of many":     {code: reasoncode.SecretUnreadable, served: served, loadedCount: 9, wantOpenLater: true},
 		"wrong region": {code: reasoncode.SecretStoreUnavailable, served: served, loadedCount: 9,
 			wantOpenLater: true},
+		"loading": {code: reasoncode.Progressing, served: map[string]bool{"a": false}, loadedCount: 9,
+			wantOpenLater: true},
 		"old bridge": {code: reasoncode.VaultSealed, isOldBridge: true, wantOpen: true, wantOpenLater: true},
 		"not served": {code: reasoncode.VaultSealed, served: map[string]bool{"a": false},
 			wantOpen: true, wantOpenLater: true},

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -30,6 +31,7 @@ func TestTrustReporter_ReportsWhatVerifiesTheBridge(t *testing.T) {
 		"plaintext with a pin": {trustReporter{trust: TLSTrust{CAPin: "a"}, plaintext: true}, []string{"a"}},
 		"plaintext":            {trustReporter{plaintext: true}, []string{proof.AnyPin}},
 		"missing CA file":      {trustReporter{trust: TLSTrust{CAFile: file + ".missing"}}, nil},
+		"too many pins":        {trustReporter{trust: TLSTrust{CAPin: strings.Repeat("a,", maxReportedPins+1)}}, nil},
 		"system CAs":           {trustReporter{}, nil},
 	} {
 		if got := c.reporter.trustedPins(); !slices.Equal(got, c.want) {
