@@ -77,6 +77,20 @@ func TestText_OmitsMessageIfSecretsAreTooLarge(t *testing.T) {
 	}
 }
 
+func TestText_KeepsOnlyNamesWithinLimits(t *testing.T) {
+	longName := strings.Repeat("n", maxNameBytes+1)
+	manifests := fmt.Sprintf(`{"kind":"Secret","metadata":{"name":%q},"stringData":{"a":%[1]q,"b":"last"}}`, longName)
+	for i := range maxNames {
+		manifests += fmt.Sprintf(`{"kind":"Pod","metadata":{"name":"p%d"}}`, i)
+	}
+	manifests += `{"kind":"Pod","metadata":{"name":"last"}}`
+
+	got := Text(operationsWithPayload("", manifests)[0], fmt.Sprintf(`%q and "last"`, longName))
+	if want := `"(omitted)" and "(omitted)"`; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestText_RemovesStartOfValueThatIsLongerThanMessage(t *testing.T) {
 	value := strings.Repeat("ä\"  long ", 2*maxMessageBytes)
 	manifest := fmt.Appendf(nil, `{"kind":"Secret","stringData":{"a":%q}}`, value)

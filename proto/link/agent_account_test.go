@@ -89,6 +89,39 @@ func TestAgent_SplitsBatchesAtLimits(t *testing.T) {
 	}
 }
 
+func TestAgent_ReportsRejectedLinkUntilLinksChange(t *testing.T) {
+	s := newAuditScript(t, "links")
+	a := s.agent("agent").core
+	key := modelLinkID("prod", modelLink("a", 1))
+	a.ReceivedInventory(s.now, &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Rejected{
+		Rejected: &linkv1.Rejected{Account: "prod", Epoch: 1, Group: linkGroup.toProto(), Key: key}}})
+	if status, _ := a.CacheStatus("prod"); status.FirstRejected.GetKey() != key {
+		t.Errorf("got %+v, want the rejected link", status)
+	}
+
+	s.do("cluster put a", "run")
+	if status, _ := a.CacheStatus("prod"); status.FirstRejected != nil {
+		t.Errorf("got %+v after the link was replaced", status)
+	}
+}
+
+func TestAgent_ReportsCacheStatusOnlyWhileCaching(t *testing.T) {
+	a := newAttachedAgent(t)
+	a.ReceivedInventory(startTime, &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{
+		Verdict: &linkv1.Verdict{Account: "prod", Epoch: 1, Seq: 1, GiveUp: true}}})
+	expectFailedGroups := func(want int) {
+		t.Helper()
+		status, isCaching := a.CacheStatus("prod")
+		if groups, _ := a.Unsettled(); groups != want || len(status.FailedTypes) != want || isCaching != (want > 0) {
+			t.Errorf("got %d groups and %+v (caching: %t), want %d failed groups", groups, status, isCaching, want)
+		}
+	}
+	expectFailedGroups(1)
+
+	a.ReceivedSession(startTime, detachedFrame("prod", 0, "another agent caches the account"))
+	expectFailedGroups(0)
+}
+
 func TestAgent_IgnoresUnknownAccountsAndGroups(t *testing.T) {
 	a := newAttachedAgent(t)
 	a.CaughtUp(startTime, "removed", podType, time.Time{})
@@ -103,6 +136,19 @@ func TestAgent_IgnoresUnknownAccountsAndGroups(t *testing.T) {
 		if actions, sent := drainAgentActions(a), a.NextInventory(); len(actions) > 0 || sent != nil {
 			t.Errorf("%v caused the actions %v and the frame %v", f, actions, sent)
 		}
+	}
+}
+
+func TestAgent_AppliesChangedPolicyImmediately(t *testing.T) {
+	a, now := newConnectedAgent(t, LedgerConfig{})
+	a.ReceivedSession(now, accountVerdictFrame(&linkv1.AccountVerdict{Account: "prod", Accepted: true}))
+	a.Tick(now.Add(a.cfg.SurveyWait))
+	drainAgentActions(a)
+
+	a.ReceivedSession(now, accountVerdictFrame(&linkv1.AccountVerdict{Account: "prod", Accepted: true,
+		Cache: &linkv1.CachePolicy{All: true}}))
+	if got := actionsOfType[CacheBy](drainAgentActions(a)); len(got) != 1 || !got[0].Policy.GetAll() {
+		t.Errorf("got the policies %v, want the changed policy", got)
 	}
 }
 

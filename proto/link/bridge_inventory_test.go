@@ -93,6 +93,69 @@ func TestBridge_RequestsComparisonsOnlyForAttachedAccount(t *testing.T) {
 	}
 }
 
+func TestBridge_RechecksOnlyGroupsOfType(t *testing.T) {
+	b := newTestBridge(t, nil)
+	attachProd(b)
+	for _, group := range []rowGroupKey{{"a", ""}, {"a", "b"}, {"b", ""}, {"c", "a"}} {
+		compareCounts(b, group, 1, 1)
+	}
+	var got []string
+	for _, g := range b.Recheck(startTime, "prod", "a") {
+		got = append(got, groupText(g))
+	}
+	if want := []string{"a", "a>b", "c>a"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAuditForLoss_AuditsOnlyGroupsThatChangedSinceMatch(t *testing.T) {
+	b := newTestBridge(t, nil)
+	attachProd(b)
+	compareCounts(b, podGroup, 2, 2)
+	compareCounts(b, linkGroup, 2, 1)
+	drainInventoryFrames(b)
+
+	for _, c := range []struct {
+		group rowGroupKey
+		count uint64
+		want  int
+	}{{podGroup, 2, 0}, {podGroup, 1, 1}, {linkGroup, 0, 0}, {appGroup, 0, 0}} {
+		b.AuditForLoss(startTime, "prod", []*linkv1.Digest{{Group: c.group.toProto(), Count: c.count}})
+		if frames := drainInventoryFrames(b); len(frames) != c.want {
+			t.Errorf("%+v: sent %v", c, frames)
+		}
+	}
+}
+
+func TestBridge_ReportsOnlyUnexplainedDifferenceAsUnexpected(t *testing.T) {
+	for _, c := range []struct {
+		wasInSync, isRequested bool
+		storedCount            uint64
+		want                   bool
+	}{
+		{storedCount: 0},
+		{wasInSync: true, storedCount: 9, want: true},
+		{wasInSync: true, isRequested: true, storedCount: 9},
+		{wasInSync: true, isRequested: true, storedCount: 4, want: true},
+	} {
+		b := newTestBridge(t, nil)
+		attachProd(b)
+		if c.wasInSync {
+			compareCounts(b, podGroup, 10, 10)
+		}
+		if c.isRequested {
+			b.RequestComparison(startTime, "prod", podGroup.toProto())
+		}
+		drainBridgeActions(b)
+
+		compareCounts(b, podGroup, 10, c.storedCount)
+		notes := actionsOfType[Note](drainBridgeActions(b))
+		if len(notes) != 1 || notes[0].IsUnexpected != c.want || notes[0].IsLoss != c.wasInSync {
+			t.Errorf("%+v: got %+v", c, notes)
+		}
+	}
+}
+
 func TestBridge_HasNoEffectAfterClose(t *testing.T) {
 	invariant.Fencing(t)
 	b := newTestBridge(t, nil)
@@ -115,5 +178,39 @@ func TestBridge_HasNoEffectAfterClose(t *testing.T) {
 	}
 	if bytes := b.UnprocessedBytes(); bytes > 0 {
 		t.Errorf("%d bytes still count against the bridge's memory", bytes)
+	}
+}
+
+func TestBridge_ClosesDrainedSessionAfterGracePeriod(t *testing.T) {
+	b := newTestBridge(t, nil)
+	b.Drain(startTime, nil, "the bridge stops")
+	deadline := startTime.Add(b.cfg.Grace)
+	b.RecordActivity(deadline)
+	b.Drain(deadline, nil, "again")
+
+	tickIfDue(b, deadline)
+	if h := actionsOfType[Hangup](drainBridgeActions(b)); len(h) != 1 || h[0].Code != linkv1.Close_CODE_DRAINED {
+		t.Errorf("got %+v", h)
+	}
+}
+
+// A Detached frame without an epoch tells the agent that another agent caches the account.
+func TestBridge_DoesNotDetachAccountThatWasNeverAttached(t *testing.T) {
+	b := newTestBridge(t, nil)
+	b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Reason: "not allowed"}}, nil)
+	for f := b.NextSession(); f != nil; f = b.NextSession() {
+		if f.GetDetached() != nil {
+			t.Errorf("sent %v", f)
+		}
+	}
+}
+
+func TestBridge_QueuesFewFramesForAgentThatDoesNotRead(t *testing.T) {
+	b := newTestBridge(t, func(c *BridgeConfig) { c.Window = 1000 })
+	for seq := range uint64(100) { // The account is not attached, so the bridge only returns the credit.
+		b.ReceivedInventory(startTime, batchFrame(seq+1, putRow(podType, "a", make([]byte, 600))))
+	}
+	if frames := drainInventoryFrames(b); len(frames) != 1 {
+		t.Errorf("queued %d frames, want one with all credit", len(frames))
 	}
 }

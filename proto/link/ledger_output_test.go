@@ -1,6 +1,7 @@
 package link
 
 import (
+	"math"
 	"testing"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -39,6 +40,16 @@ func TestLedger_ResendsUnconsumedOutput(t *testing.T) {
 	a.ReceivedOperation(now, newStartFrame("op", true, 0, 100))
 	if output, _ := drainOperationFrames(a); string(output) != "text" {
 		t.Errorf("resent %q", output)
+	}
+}
+
+func TestLedger_LimitsOutputDespiteUnlimitedCredit(t *testing.T) {
+	a, now := newConnectedAgent(t, LedgerConfig{})
+	a.ReceivedOperation(now, newStartFrame("op", true, 0, math.MaxUint64))
+	a.ReceivedOperation(now,
+		&linkv1.OperationDown{Id: "op", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: 1}})
+	if got := a.OutputCapacity("op"); got != maxOutputWindow {
+		t.Errorf("the operation may write %d bytes, want %d", got, maxOutputWindow)
 	}
 }
 

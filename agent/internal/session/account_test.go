@@ -95,6 +95,33 @@ func TestAccount_SendsSnapshotOnlyOfCompleteAndCurrentList(t *testing.T) {
 	}
 }
 
+func TestAccount_RefetchesCollidingObjectWithBackoff(t *testing.T) {
+	a, backend := newAttachedAccount(t)
+	must.NoError(t, a.Put(t.Context(), newPod("web", "")))
+	must.NoError(t, a.Put(t.Context(), newPod("WEB", "")))
+	var fetches int
+	backend.fetch = func(context.Context, cats.Type, []cats.Key, func(cats.Key, map[string]any, error) error) error {
+		fetches++
+		return errBroken
+	}
+	start := time.Now()
+	expectFetches := func(after time.Duration, want int) {
+		t.Helper()
+		var wg sync.WaitGroup
+		a.session.startRefetches(t.Context(), start.Add(after), &wg)
+		wg.Wait()
+		if fetches != want {
+			t.Errorf("%d fetches after %s, want %d", fetches, after, want)
+		}
+	}
+	expectFetches(0, 0)
+
+	must.NoError(t, a.Delete(t.Context(), cats.Key{Type: "pod", Scope: "n", Name: "WEB"}))
+	expectFetches(0, 1)
+	expectFetches(time.Second-1, 1)
+	expectFetches(time.Second, 2)
+}
+
 func TestAccount_RunsNoOperationAfterRejection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, _ := newAttachedAccount(t)

@@ -114,3 +114,36 @@ func TestCacheCheck_ClearsLagOnlyAfterSustainedProgress(t *testing.T) {
 		t.Error("the lag outlasts sustained progress")
 	}
 }
+
+func TestCacheCheck_ReportsOnlyConfirmedProblemsOfCachedAccount(t *testing.T) {
+	a, _ := newAttachedAccount(t)
+	for i := range maxRenderFailures + 1 {
+		invalid := newPod(fmt.Sprint("invalid-", i), "")
+		invalid["spec"] = math.NaN()
+		must.NoError(t, a.Put(t.Context(), invalid))
+	}
+	if count := len(a.renderFailures); count != maxRenderFailures {
+		t.Errorf("the account remembers %d failures, want %d", count, maxRenderFailures)
+	}
+	expectProblems := func(want int) {
+		t.Helper()
+		a.session.checkCaches()
+		if got := a.cacheCheck.reported; len(got) != want {
+			t.Errorf("reported %v, want %d problems", got, want)
+		}
+	}
+	expectProblems(0)
+	expectProblems(1)
+
+	a.session.receiveFrame(standbyFrame("a"))
+	expectProblems(1)
+	expectProblems(0)
+}
+
+func TestDescribeOmissions_ReportsRejectedLink(t *testing.T) {
+	a, _ := newAttachedAccount(t)
+	status := link.CacheStatus{FirstRejected: &linkv1.Rejected{Reason: "the cause"}}
+	if got := a.describeOmissions(status); !strings.Contains(got, "the cause") {
+		t.Errorf("got %q", got)
+	}
+}

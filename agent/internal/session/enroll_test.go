@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -159,6 +160,26 @@ func TestEnsureCertificate_UsesValidCertificateIfRenewalFails(t *testing.T) {
 	}
 }
 
+func TestEnroll_SendsNothingWithoutTokenOrStoredKey(t *testing.T) {
+	b := newFakeBridge(t)
+	b.enroll = func(request *agentv1.EnrolRequest) (*agentv1.EnrolResponse, error) {
+		t.Error("the agent sent an enrollment request")
+		return issueCertificate(request)
+	}
+
+	s := newEnrollingSession(t, b, nil, "")
+	s.cfg.EnrollmentToken = func() (string, error) { return "", errBroken }
+	if err := s.enroll(t.Context(), b.address); !errors.Is(err, errBroken) {
+		t.Errorf("without a token: got %v", err)
+	}
+
+	store := identity.FileStore(filepath.Join(t.TempDir(), "absent", "certificate.pem"))
+	s = newEnrollingSession(t, b, identity.NewCredential(store, "agent"), "token")
+	if err := s.enroll(t.Context(), b.address); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("without a stored key: got %v", err)
+	}
+}
+
 func TestEnroll_KeepsKeyOfNewerPodIfTokenIsRejected(t *testing.T) {
 	b := newFakeBridge(t)
 	b.enroll = func(request *agentv1.EnrolRequest) (*agentv1.EnrolResponse, error) {
@@ -225,4 +246,35 @@ func TestRenewLoop_ClosesConnectionAfterTokenChanges(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWaitToReconnect_EndsEarlyOnlyForNewToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Session{cfg: Config{Credential: newEnrolledCredential(t, nil, "first", time.Now())}}
+		expectWait := func(want time.Duration) {
+			t.Helper()
+			start := time.Now()
+			s.waitToReconnect(t.Context(), time.Minute)
+			if got := time.Since(start); got != want {
+				t.Errorf("waited %s, want %s", got, want)
+			}
+		}
+		expectWait(time.Minute)
+
+		s.cfg.EnrollmentToken = func() (string, error) { return "second", nil }
+		expectWait(tokenPollInterval)
+
+		_, err := s.enrollmentToken()
+		must.NoError(t, err)
+		expectWait(time.Minute)
+	})
+}
+
+func TestSession_DoesNotConnectWithoutProxyToken(t *testing.T) {
+	b := newFakeBridge(t)
+	command := filepath.Join(t.TempDir(), "absent-command")
+	a := startAgent(t, b.address, func(cfg *Config, _ *fakeBackend) {
+		cfg.ProxyTokenSource = &identity.TokenCommand{Path: command}
+	})
+	a.expectProblem("absent-command")
 }

@@ -4,11 +4,15 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/identity"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 )
@@ -54,4 +58,20 @@ func TestIdentityProblems_ReportsOverdueRenewal(t *testing.T) {
 			t.Errorf("after %d hours: got %v, want %q", hours, list, want)
 		}
 	}
+}
+
+func TestStoredIdentityChecks_ReportsOtherKeyInStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := identity.FileStore(filepath.Join(t.TempDir(), "certificate.pem"))
+		s := &Session{cfg: leaveConfig("")}
+		s.cfg.Credential = newEnrolledCredential(t, store, "token", time.Now())
+		must.NoError(t, os.Remove(string(store)))
+		newEnrolledCredential(t, store, "token", time.Now())
+
+		s.runStoredIdentityChecks(must.Context(t, 3*storedIdentityCheckInterval))
+		list := s.identityProblems(time.Now())
+		if len(list) != 1 || list[0].GetReasonCode() != string(reasoncode.Mismatch) {
+			t.Errorf("got %v, want one problem with the code Mismatch", list)
+		}
+	})
 }

@@ -1,0 +1,24 @@
+package session
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/agent/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestLoadCredentials_FailsWithoutConfiguredClientCertificate(t *testing.T) {
+	cfg := &config.Config{}
+	cfg.Clouddriver.Identity.ClientCertFile = filepath.Join(t.TempDir(), "tls.crt")
+	cfg.Clouddriver.Identity.ClientKeyFile = filepath.Join(t.TempDir(), "tls.key")
+	secrets, err := identity.NewSecretCache(cfg)
+	must.NoError(t, err)
+
+	if err := new(Config).LoadCredentials(cfg, secrets); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("got %v", err)
+	}
+}
