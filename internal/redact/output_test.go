@@ -54,15 +54,20 @@ func TestResources_ReturnsNothingOfInvalidJSON(t *testing.T) {
 }
 
 func TestResources_ReplacesLastAppliedCopyOfEmbeddedSecret(t *testing.T) {
-	const (
-		template = `{"kind":"ConfigMap","data":{"secret.yaml":%q},` +
-			`"metadata":{"annotations":{"kubectl.kubernetes.io/last-applied-configuration":%q}}}`
-		secret = "apiVersion: v1\nkind: Secret\nstringData:\n  password: hunter2\n"
-	)
-	lastApplied := fmt.Sprintf(`{"kind":"ConfigMap","data":{"secret.yaml":%q}}`, secret)
-
-	got, err := Resources(fmt.Appendf(nil, template, secret, lastApplied))
-	if want := fmt.Sprintf(template, omittedValue, omittedValue); err != nil || string(got) != want {
-		t.Errorf("got %s, %v; want %s", got, err, want)
+	const template = `{"kind":"ConfigMap","data":{"secret.yaml":%q},` +
+		`"metadata":{"annotations":{"kubectl.kubernetes.io/last-applied-configuration":%q}}}`
+	for _, secret := range []string{
+		"apiVersion: v1\nkind: Secret\nstringData:\n  password: hunter2\n",
+		"kind: \"Secret\"\r\nstringData: {password: hunter2}",
+		"kind:\tSecret\nstringData: {password: hunter2}",
+		"kind:\n  Secret\nstringData: {password: hunter2}",
+		`{"kind":"Secret","stringData":{"password":"hunter2"}}`,
+		"{\"kind\"\t:\r\n\"Secret\",\"stringData\":{\"password\":\"hunter2\"}}",
+	} {
+		lastApplied := fmt.Sprintf(`{"kind":"ConfigMap","data":{"secret.yaml":%q}}`, secret)
+		got, err := Resources(fmt.Appendf(nil, template, secret, lastApplied))
+		if want := fmt.Sprintf(template, omittedValue, omittedValue); err != nil || string(got) != want {
+			t.Errorf("got %s, %v; want %s", got, err, want)
+		}
 	}
 }

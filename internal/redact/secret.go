@@ -11,8 +11,8 @@ import (
 )
 
 // secretKindPattern matches "kind: Secret" in YAML or JSON, even if the Secret is embedded in another resource, such as
-// a template.
-var secretKindPattern = regexp.MustCompile(`kind\\*["']?\s*:\s*\\*["']?Secret\b`)
+// a template. Each level of embedding escapes the quotes and the white space again.
+var secretKindPattern = regexp.MustCompile(`kind\\*["']?(\s|\\+[nrt])*:(\s|\\+[nrt])*\\*["']?Secret\b`)
 
 // MayTouchSecret reports whether op may read or write a Secret. It returns true if the kind cannot be determined.
 func MayTouchSecret(op *linkv1.Operation) bool {
@@ -125,12 +125,7 @@ func valueHoldsSecret(value any) bool {
 	case []any:
 		return slices.ContainsFunc(value, valueHoldsSecret)
 	case string:
-		if !strings.Contains(value, "Secret") {
-			return false
-		}
-		// JSON in a string of another JSON document has escaped quotes, so also search without backslashes. That alone
-		// would miss YAML in JSON, because it joins "Secret" with the n of an escaped line break.
-		return secretKindPattern.MatchString(value) || secretKindPattern.MatchString(strings.ReplaceAll(value, `\`, ""))
+		return strings.Contains(value, "Secret") && secretKindPattern.MatchString(value)
 	}
 	return false
 }
