@@ -57,6 +57,9 @@ func TestFreezes_SurviveDatabaseOutageAndExpire(t *testing.T) {
 		if _, err := f.List(t.Context()); err == nil {
 			t.Error("List succeeded although the database was never read")
 		}
+		if got := f.DescribeFreeze("prod-eu"); got != "" {
+			t.Errorf("an account without a freeze is described as %q", got)
+		}
 		database.unavailable = false
 		if err := f.Put(t.Context(), []store.Freeze{newFreeze("prod-*", time.Hour),
 			newFreeze("prod-eu", 2*time.Hour)}); err != nil {
@@ -73,6 +76,9 @@ func TestFreezes_SurviveDatabaseOutageAndExpire(t *testing.T) {
 		expectFrozen("test", false)
 		if freeze, _ := f.Lookup("prod-eu"); freeze.Pattern != "prod-eu" {
 			t.Errorf("%+v ends before another one", freeze)
+		}
+		if got := f.DescribeFreeze("prod-eu"); !strings.HasSuffix(got, "by ada: migration") {
+			t.Errorf("the freeze is described as %q", got)
 		}
 		database.unavailable, database.list = true, nil
 		time.Sleep(time.Hour - time.Second)

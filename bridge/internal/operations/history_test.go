@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/go-sql-driver/mysql"
+
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -117,8 +119,10 @@ type fakeHistoryStore struct {
 	mu        sync.Mutex
 	available bool
 	stored    int
-	expired   []int // the number of expired rows left to prune
-	pruned    int
+	// nextErr, if set, fails the next write.
+	nextErr error
+	expired []int // the number of expired rows left to prune
+	pruned  int
 }
 
 var errUnavailable = errors.New("no connection")
@@ -126,6 +130,10 @@ var errUnavailable = errors.New("no connection")
 func (a *fakeHistoryStore) PutOperations(_ context.Context, list []store.Operation) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if err := a.nextErr; err != nil {
+		a.nextErr = nil
+		return err
+	}
 	if !a.available {
 		return errUnavailable
 	}
@@ -172,6 +180,36 @@ func TestHistory_BoundsQueueAndLogsDroppedRows(t *testing.T) {
 	if want := fmt.Sprintf("operations=%d", h.DroppedRowCount()); !strings.Contains(log.String(), "dropped from the history") ||
 		!strings.Contains(log.String(), want) {
 		t.Errorf("the log does not report the dropped rows (%s)", want)
+	}
+}
+
+func TestHistory_KeepsValidRowsIfOutageFollowsRejectedBatch(t *testing.T) {
+	database := &fakeHistoryStore{nextErr: mysql.ErrPktTooLarge}
+	h := NewHistory(database, "bridge", time.Hour, (&logbuffer.Buffer{}).Logger())
+	if err := h.writeBatch(t.Context(), []queuedRow{{}}); !errors.Is(err, errUnavailable) {
+		t.Errorf("got %v, so the batch would not be retried", err)
+	}
+}
+
+func TestHistory_RecordsSuccessOnlyForACleanResult(t *testing.T) {
+	failed := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{}}}
+	for want, record := range map[string]operationRecord{
+		"succeeded":       {outcome: doneOutcome()},
+		"failed":          {outcome: failed},
+		"unknown":         {outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN}},
+		"unspecified":     {},
+		"absent":          {err: &DisconnectedError{}},
+		outcomeRejected:   {err: &FrozenError{}},
+		outcomeCallerGone: {outcome: doneOutcome(), err: errConnectionReset},
+	} {
+		h := NewHistory(nil, "bridge", time.Hour, nil)
+		isReported := false
+		h.OnOutcome = func(_, _ string, _ bool, outcome *linkv1.Outcome) { isReported = outcome == record.outcome }
+		record.ctx = t.Context()
+		h.recordEnd(record)
+		if got := h.queue.fillBatch(nil)[0].row.Outcome; got != want || !isReported {
+			t.Errorf("got %q, want %q; OnOutcome got the outcome: %t", got, want, isReported)
+		}
 	}
 }
 
@@ -227,6 +265,23 @@ func TestHistory_FlushesAtShutdown(t *testing.T) {
 	if database.count() != 2*maxBatchRows+1 {
 		t.Errorf("%d stored", database.count())
 	}
+}
+
+func TestHistory_FlushesFailedBatchAtShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		database := &fakeHistoryStore{available: true, nextErr: errUnavailable}
+		h := NewHistory(database, "bridge", time.Hour, (&logbuffer.Buffer{}).Logger())
+		// PostgreSQL rejects a batch that has two rows with the same ID.
+		change := operationRecord{id: "change", mutation: true, outcome: doneOutcome(), ctx: t.Context()}
+		h.recordStart(change)
+		h.recordEnd(change)
+
+		start := time.Now()
+		must.NoError(t, h.Run(must.Context(t, 2*mutationBatchDelay))) // The shutdown interrupts the retry delay.
+		if got, took := database.count(), time.Since(start); got != 1 || took != 2*mutationBatchDelay {
+			t.Errorf("got %d rows after %s, want one row without a delay", got, took)
+		}
+	})
 }
 
 func TestHistory_PrunesAllExpiredRows(t *testing.T) {

@@ -23,6 +23,11 @@ func TestHistory_StoresNoManifestValues(t *testing.T) {
 		return h.queue.fillBatch(nil)[0].row.Reason
 	}
 
+	notFound := &linkv1.Outcome{Failures: []*linkv1.Failure{{Reason: "NotFound", Message: "no pod"}}}
+	if got := storedReason(newGet("x"), notFound); got != "NotFound no pod" {
+		t.Errorf("failure of a read: got %q", got)
+	}
+
 	for _, c := range []struct{ message, want string }{
 		{`patch: Invalid value: "map[metadata:map[annotations:map[a:live]]]": cannot convert int64 to string`,
 			`patch: Invalid value: (omitted): cannot convert int64 to string`},

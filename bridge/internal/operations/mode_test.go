@@ -23,7 +23,7 @@ func (r *fakeModeStore) OperationModes(context.Context) ([]store.OperationMode, 
 
 func (r *fakeModeStore) SetOperationMode(_ context.Context, pattern, mode string) error {
 	if r.unavailable {
-		return errors.New("away")
+		return errUnavailable
 	}
 	r.list = append(r.list, store.OperationMode{Pattern: pattern, Mode: mode})
 	return nil
@@ -48,6 +48,9 @@ func TestModes_LongestPatternWins(t *testing.T) {
 		t.Errorf("Set did not take effect immediately: %v", err)
 	}
 	database.unavailable, database.list = true, nil
+	if err := m.Set(t.Context(), "test", ModeFailover); !errors.Is(err, errUnavailable) {
+		t.Errorf("got %v, want the error of the write", err)
+	}
 	if err := m.Refresh(t.Context()); err == nil || !m.IsDistributed("prod-us") {
 		t.Errorf("want the last known modes during an outage: %v", err)
 	}

@@ -3,14 +3,18 @@ package operations
 import (
 	"errors"
 	"io"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 func testTakeOverRelayedOperation(t *testing.T, d *storetest.DB) {
@@ -53,8 +57,7 @@ func testRelayForwardsOnlyPeerOperations(t *testing.T, d *storetest.DB) {
 	}
 	agent.sendOutcome(ownID, doneOutcome())
 	must.Receive(t, waitTimeout, "this bridge's operation", own)
-	must.NoError(t, relay.HandleFrame(&linkv1.OperationDown{Id: "never forwarded",
-		Frame: &linkv1.OperationDown_Received{Received: &linkv1.Received{}}}))
+	must.NoError(t, relay.HandleFrame(newReceivedFrame("never forwarded")))
 	if frame := agent.NextFrame(); frame != nil {
 		t.Fatalf("the agent got %v", frame)
 	}
@@ -103,4 +106,110 @@ func testRelayReturnsOperations(t *testing.T, d *storetest.DB) {
 			t.Errorf("%s session: the peer got %v, want its operation", session, message)
 		}
 	}
+}
+
+// openRelay returns a relay to an agent of account "a", on a router without a database.
+func openRelay(t *testing.T) (*Router, fakeAgent, *Relay) {
+	t.Helper()
+	r, err := New(Config{})
+	must.NoError(t, err)
+	agent := fakeAgent{r.OpenStream("s", "i", link.Current), t}
+	r.AddRoute("s", "a", true)
+	relay, err := r.OpenRelay("s")
+	must.NoError(t, err)
+	return r, agent, relay
+}
+
+func newReceivedFrame(id string) *linkv1.OperationDown {
+	return &linkv1.OperationDown{Id: id, Frame: &linkv1.OperationDown_Received{Received: &linkv1.Received{}}}
+}
+
+// A draining agent exits as soon as its session is not busy.
+func TestRelay_KeepsSessionBusyUntilPeerAcknowledgesOrLeaves(t *testing.T) {
+	for name, end := range map[string]func(*Relay){
+		"acknowledges": func(relay *Relay) { must.NoError(t, relay.HandleFrame(newReceivedFrame("op"))) },
+		"leaves":       (*Relay).Close,
+	} {
+		r, agent, relay := openRelay(t)
+		must.NoError(t, relay.HandleFrame(newStartFrame("op", "a")))
+		if r.WriteCount("a") == 0 {
+			t.Error("the start of the mutation was not counted, so prefetched reads would stay valid")
+		}
+		agent.send(&linkv1.OperationUp{Id: "op", Frame: &linkv1.OperationUp_Outcome{Outcome: doneOutcome()}})
+		if !r.IsBusy("s") {
+			t.Error("the session is idle before the peer has the outcome")
+		}
+
+		end(relay)
+		if r.IsBusy("s") {
+			t.Errorf("the session is busy after the peer %s", name)
+		}
+	}
+}
+
+func TestStream_NotifiesWriterOfEarlierAndLaterFrames(t *testing.T) {
+	_, agent, relay := openRelay(t)
+	sent := make(chan string, 2)
+	writer := &wake.Worker{ProcessPending: func() {
+		for frame := agent.NextFrame(); frame != nil; frame = agent.NextFrame() {
+			sent <- frame.GetId()
+		}
+	}}
+	defer writer.Stop()
+
+	must.NoError(t, relay.HandleFrame(newStartFrame("earlier", "a")))
+	agent.SetWriter(writer)
+	must.Receive(t, waitTimeout, "the earlier frame", sent)
+	must.NoError(t, relay.HandleFrame(newStartFrame("later", "a")))
+	must.Receive(t, waitTimeout, "the later frame", sent)
+}
+
+func TestRelay_LimitsOnlyUnreadOutput(t *testing.T) {
+	_, agent, relay := openRelay(t)
+	must.NoError(t, relay.HandleFrame(newStartFrame("op", "a")))
+	agent.expectStart("the peer's operation")
+	chunk := make([]byte, maxRelayOutputBytes/4)
+	for i := range 5 {
+		agent.sendOutput("op", 0, chunk)
+		if message, err := relay.NextMessage(); message == nil {
+			t.Fatalf("chunk %d was not forwarded: %v", i, err)
+		}
+	}
+
+	for range 5 {
+		agent.sendOutput("op", 0, chunk)
+	}
+	relay.Close() // The first reason must remain.
+	if err := relay.HandleFrame(newStartFrame("next", "a")); !errors.Is(err, ErrSlowPeer) {
+		t.Errorf("got %v, want ErrSlowPeer", err)
+	}
+	if frame := agent.NextFrame(); frame != nil {
+		t.Errorf("the agent got %v, whose result would reach no caller", frame)
+	}
+}
+
+func TestRelay_ForgetsOnlyExpiredOperationsOfLostPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, agent, connected := openRelay(t)
+		runInBackground(t, r.RunTimers)
+		lost, err := r.OpenRelay("s")
+		must.NoError(t, err)
+		long := newStartFrame("long", "a")
+		long.GetStart().DeadlineMs = uint64(time.Hour.Milliseconds())
+		must.NoError(t, connected.HandleFrame(newStartFrame("connected", "a")))
+		must.NoError(t, lost.HandleFrame(newStartFrame("expired", "a")))
+		must.NoError(t, lost.HandleFrame(long))
+		lost.Close()
+
+		time.Sleep(relayRetention + 2*relayPruneInterval)
+		synctest.Wait()
+		var ignored []string
+		agent.OnIgnoredFrame = func(id string, _ bool) { ignored = append(ignored, id) }
+		for _, id := range []string{"connected", "expired", "long"} {
+			agent.sendOutput(id, 0, []byte("x"))
+		}
+		if !slices.Equal(ignored, []string{"expired"}) {
+			t.Errorf("the router has forgotten %q, want only the expired operation", ignored)
+		}
+	})
 }

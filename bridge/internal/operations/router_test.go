@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,8 @@ func TestRouter_WithDatabase(t *testing.T) {
 		{"oversized or duplicate operation is not sent", testUnsendableOperation},
 		{"relay forwards only the operations of its peer", testRelayForwardsOnlyPeerOperations},
 		{"relay returns the operations that it cannot forward", testRelayReturnsOperations},
+		{"only the assigned agent can finish an operation", testForeignOutcomeIsIgnored},
+		{"operation reaches only a session that may run it", testSessionSelection},
 		{"invalid history row does not block other rows", testInvalidRow},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -144,11 +147,56 @@ func testUnsendableOperation(t *testing.T, d *storetest.DB) {
 	if _, err := w.Run(ctx, "a", newGet("x"), opts, io.Discard); !errors.Is(err, link.ErrDuplicate) {
 		t.Errorf("duplicate ID: got %v, want ErrDuplicate", err)
 	}
+	writesAtStart := w.WriteCount("a")
 	a.sendOutcome("once", doneOutcome())
 	must.NoError(t, must.Receive(t, waitTimeout, "the first operation", first).err)
-	if got := w.WriteCount("a"); got == 0 {
-		t.Error("the mutation was not counted, so prefetched reads would stay valid")
+	if writesAtStart == 0 || w.WriteCount("a") == writesAtStart {
+		t.Error("the mutation's start or end was not counted, so prefetched reads would stay valid")
 	}
+}
+
+func testForeignOutcomeIsIgnored(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, time.Hour)
+	owner, other := w.connect("s", "i", "a"), w.connect("other", "other", "b")
+	var isForeign []bool
+	other.OnIgnoredFrame = func(_ string, foreign bool) { isForeign = append(isForeign, foreign) }
+	ended := w.runAsync(t.Context(), "a", newGet("x"), asMutation, io.Discard)
+	id, _ := owner.expectStart("the operation")
+
+	success := &linkv1.OperationUp{Id: id, Frame: &linkv1.OperationUp_Outcome{Outcome: doneOutcome()}}
+	other.send(success)
+	owner.sendOutcome(id, &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED})
+	if r := must.Receive(t, waitTimeout, "the outcome", ended); r.outcome.GetState() != linkv1.Outcome_STATE_CANCELLED {
+		t.Errorf("got %v, %v, want the outcome of the account's agent", r.outcome, r.err)
+	}
+	other.send(success)
+	if !slices.Equal(isForeign, []bool{true, false}) {
+		t.Errorf("got %v, want a foreign frame and then a late frame", isForeign)
+	}
+}
+
+func testSessionSelection(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, time.Hour)
+	caching, standby := w.connect("caching", "i", "a"), w.connect("standby", "j")
+	w.AddRoute("standby", "a", false)
+	expectRunOn := func(agent fakeAgent, opts call.Options, what string) {
+		t.Helper()
+		ended := w.runAsync(t.Context(), "a", newGet("x"), opts, io.Discard)
+		id, _ := agent.expectStart(what)
+		agent.sendOutcome(id, doneOutcome())
+		must.NoError(t, must.Receive(t, waitTimeout, what, ended).err)
+	}
+
+	expectRunOn(caching, asMutation, "the first change")
+	expectRunOn(caching, asMutation, "the second change")
+	expectRunOn(standby, call.Options{IsMutation: true, Session: "standby"}, "the change for one session")
+
+	w.RemoveRoute("caching", "a")
+	expectRunOn(standby, asMutation, "the change after the account has moved")
+
+	w.AddRoute("caching", "a", true)
+	w.Drain("caching")
+	expectRunOn(standby, asMutation, "the change during a drain")
 }
 
 // blockingWriter blocks every write until unblock is closed.
