@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -88,12 +89,18 @@ type changeFeed struct {
 	call.Accounts
 
 	next call.AccountChanges
+	// requestedRevision is the argument of the last call.
+	requestedRevision uint64
 }
 
-func (f *changeFeed) ListChanges(uint64) call.AccountChanges { return f.next }
+func (f *changeFeed) ListChanges(revision uint64) call.AccountChanges {
+	f.requestedRevision = revision
+	return f.next
+}
 
 func newCompactList(accounts call.Accounts) *accountList {
-	return newAccountList(&Options{Accounts: accounts}, &clouddriverv1.WatchAccountsRequest{Compact: true})
+	return newAccountList(&Options{Accounts: accounts, Log: slog.New(slog.DiscardHandler)},
+		&clouddriverv1.WatchAccountsRequest{Compact: true})
 }
 
 func nextMessage(t testing.TB, list *accountList) *clouddriverv1.WatchAccountsResponse {
@@ -145,6 +152,32 @@ func TestAccountList_DeltasAddUpToFullList(t *testing.T) {
 			}
 		}
 		knownSets = want.GetCustomKindSets() // The plugin drops the unused sets.
+	}
+}
+
+// Clouddriver unloads the accounts that a complete list omits.
+func TestAccountList_IsIncompleteWhileAnAccountCannotBeEncoded(t *testing.T) {
+	for name, corrupt := range map[string]func(call.Account){
+		"definition":  func(a call.Account) { a.Declaration.Environment = "\xff" },
+		"message":     func(a call.Account) { a.Declaration.DefaultNamespace = "\xff" },
+		"custom kind": func(a call.Account) { a.ClusterInfo.CustomResources[1].KubernetesKind = "\xff" },
+	} {
+		feed := &changeFeed{}
+		list := newCompactList(feed)
+		update := func(a call.Account) *clouddriverv1.WatchAccountsResponse {
+			feed.next = call.AccountChanges{Revision: 7, IsComplete: true, Accounts: []call.Account{a, newAccount("b")}}
+			return nextMessage(t, list)
+		}
+		valid, invalid := newAccountWithKinds("a", true), newAccountWithKinds("a", true)
+		corrupt(invalid)
+		update(valid)
+
+		if got := update(invalid); got.GetComplete() || got.GetDelta() || len(got.GetAccounts()) != 1 {
+			t.Errorf("invalid %s: got %v, want an incomplete list with the other account", name, got)
+		}
+		if got := update(valid); !got.GetComplete() || len(got.GetAccounts()) != 2 || feed.requestedRevision != 0 {
+			t.Errorf("corrected %s: got %v from revision %d, want all accounts", name, got, feed.requestedRevision)
+		}
 	}
 }
 

@@ -59,3 +59,15 @@ func TestExecute_ReplacesDisconnectedResultOnlyForDeck(t *testing.T) {
 		}
 	}
 }
+
+func TestExecute_ShowsDeckEveryOtherFailure(t *testing.T) {
+	e := startInMemoryServer(t, newFakeRegistry(newAccount("prod")),
+		runnerFunc(func(context.Context, string, *linkv1.Operation, call.Options, io.Writer) (*linkv1.Outcome, error) {
+			return doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden"}), nil
+		}))
+	request := executeRequest("prod", "-o", "json", "get", "event")
+	request["fromDeck"] = true
+	if got := e.execute(request); got.stdout != "" || !strings.Contains(got.stderr, "Forbidden") {
+		t.Errorf("got %+v, want the cluster's error", got)
+	}
+}

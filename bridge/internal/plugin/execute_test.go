@@ -132,6 +132,22 @@ func TestExecute_WaitsForAccountsToLoad(t *testing.T) {
 	}
 }
 
+// Without its token, a resumed command would run a second time.
+func TestExecute_ExchangesResumeTokens(t *testing.T) {
+	request := executeRequest("a", "delete", "pod", "a")
+	request["resume"] = "first"
+	body := recordResponse(t.Context(), t, newFakeRegistry(newAccount("a")),
+		runnerFunc(func(_ context.Context, _ string, _ *linkv1.Operation, opts call.Options,
+			_ io.Writer) (*linkv1.Outcome, error) {
+			opts.Resumption.SendToken("after " + opts.Resumption.Token)
+			return doneOutcome(), nil
+		}), "Execute", request)
+	readFrame(t, body) // Skip the first keep-alive frame.
+	if f := readFrame(t, body); f.Resume != "after first" {
+		t.Errorf("got %+v, want the next token", f)
+	}
+}
+
 func TestExecute_ListsNamespacesWithoutAgent(t *testing.T) {
 	unreachable := newAccount("unreachable")
 	unreachable.ClusterInfo = &linkv1.Facts{Problem: "dial tcp 10.0.0.1:443: i/o timeout"}

@@ -243,8 +243,9 @@ type frame struct {
 	end      bool
 	Stdout   []byte
 	Stderr   []byte
-	Exit     *struct{ Code, Killed any }
+	Exit     *struct{ Code, Killed, Denied any }
 	Error    *struct{ Code, Message string }
+	Resume   string
 	Revision string
 	Complete bool
 	// Unchanged, Delta, RemovedAccounts and CustomKindSets are set only by WatchAccounts.

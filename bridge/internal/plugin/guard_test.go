@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -120,7 +122,9 @@ func TestServer_RejectsInvalidAndFailedCalls(t *testing.T) {
 		{"ReportStage", `{}`, invalid},
 		{"ReportStage", `{"rolloutId":"r"}`, unavailable},
 		{"ListOverdueStages", `{}`, unavailable},
+		{"ReportStage", `{"rolloutId":"` + strings.Repeat("x", maxRolloutIDLength+1) + `"}`, invalid},
 		{"ReportBuiltInAccounts", `{}`, invalid},
+		{"ReportBuiltInAccounts", `{"replica":"` + strings.Repeat("x", maxReplicaBytes+1) + `"}`, invalid},
 		{"ReportBuiltInAccounts", `{"replica":"r"}`, unavailable},
 	} {
 		response := serveGroups(t, &fakeGroups{err: io.EOF}, func(e *testEndpoint) *http.Request {
@@ -201,8 +205,8 @@ func TestNew_RejectsInvalidOptions(t *testing.T) {
 	for _, test := range []struct{ address, file, want string }{
 		{"0.0.0.0:9092", "x", "set plugin.mutualTLS"},
 		{":9092", "x", "set plugin.mutualTLS"},
-		{"9092", "x", `plugin.address "9092"`},
-		{"127.0.0.1:0", "", "plugin.secretFile"},
+		{"9092", "x", `plugin.address "9092": address 9092: missing port`},
+		{"127.0.0.1:0", "", "plugin.secretFile is required"},
 		{"127.0.0.1:0", filepath.Join(dir, "missing", "secret"), "no such file or directory"},
 		{"127.0.0.1:0", write("short", "short\n", 0o600), "the secret is too short"},
 		{"127.0.0.1:0", write("open", "long-enough-for-a-secret", 0o604), "chmod 0640"},
@@ -211,6 +215,41 @@ func TestNew_RejectsInvalidOptions(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s %s: %v, want %q", test.address, test.file, err, test.want)
 		}
+	}
+}
+
+func TestServer_FailsIfItCannotServe(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must.NoError(t, err)
+	s := newTestServer(t, filepath.Join(t.TempDir(), "secret"), newFakeRegistry(), nil)
+	s.opts.Address = listener.Addr().String()
+	if err := s.Run(t.Context()); !errors.Is(err, syscall.EADDRINUSE) {
+		t.Errorf("address in use: got %v", err)
+	}
+	must.NoError(t, listener.Close())
+	if err := s.Serve(t.Context(), listener); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("closed listener: got %v", err)
+	}
+	if _, err := NewUnavailableHandler("127.0.0.1:0", "", io.EOF, s.opts.Log); err == nil {
+		t.Error("got an endpoint without a secret")
+	}
+}
+
+// The plugin reports an unknown outcome for a command that it sends on a closing connection.
+func TestServer_KeepsOnlyLastingConnectionsAlive(t *testing.T) {
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+	s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
+	closes := func(procedure string) bool {
+		response := httptest.NewRecorder()
+		s.Handler().ServeHTTP(response, e.newRequest(t.Context(), "POST", procedure, "application/json", nil))
+		return response.Header().Get("Connection") == "close"
+	}
+	if closes("Execute") || !closes("WatchAccounts") {
+		t.Error("want only the connection of an account stream to close")
+	}
+	s.DisableKeepAlives()
+	if !closes("Execute") {
+		t.Error("a bridge that is about to stop keeps its connections")
 	}
 }
 

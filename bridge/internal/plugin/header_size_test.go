@@ -45,6 +45,11 @@ func TestHeaderReport_KeepsLowestLimitUntilItsClouddriverIsReplaced(t *testing.T
 		expect(HeaderUsage{LimitBytes: 8192, AccountCount: 3, AccountNamesBytes: 14})
 		call("262144", "0", "0")
 		expect(HeaderUsage{LimitBytes: 262144})
+
+		s.opts.RemoteAuth = &RemoteAuth{} // A standalone bridge forgets a Clouddriver that has left.
+		expect(HeaderUsage{LimitBytes: 262144})
+		time.Sleep(statusReportTTL)
+		expect(HeaderUsage{})
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,6 +38,9 @@ func TestPoll_OmitsKindsThatTheClusterDoesNotServe(t *testing.T) {
 		if !opts.IsRepeatedRead {
 			t.Error("the poll would get a history entry")
 		}
+		if len(op.GetList().GetKinds()) == 0 {
+			t.Error("the agent got a list without kinds")
+		}
 		for _, kind := range op.GetList().GetKinds() {
 			if strings.HasPrefix(kind, "removed") || kind == "replicaSet" {
 				return doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: kind}), nil
@@ -55,6 +59,45 @@ func TestPoll_OmitsKindsThatTheClusterDoesNotServe(t *testing.T) {
 	if outcome, _ := s.runPoll(t.Context(), "prod", listOf("pod", "replicaSet"), io.Discard); len(
 		outcome.GetFailures()) == 0 {
 		t.Error("the poll succeeded without a default kind, so Clouddriver would evict that kind")
+	}
+}
+
+func TestExecute_PollsOnlyForCachingAgents(t *testing.T) {
+	var sent *linkv1.List
+	s := newPollingServer(t, func(_ context.Context, _ string, op *linkv1.Operation, _ call.Options,
+		_ io.Writer) (*linkv1.Outcome, error) {
+		sent = op.GetList()
+		return doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403,
+			Message: "pods is forbidden: no role"}), nil
+	})
+	s.opts.Accounts = newFakeRegistry(newAccount("prod", "shop"), newAccount("paused"))
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: s.secret.file}
+	for _, c := range []struct {
+		account, kind  string
+		isPoll, isSent bool
+	}{
+		{"prod", "pod", true, true},
+		{"prod", "namespace", true, true},
+		{"paused", "pod", true, false},
+		{"paused", "pod", false, true},
+	} {
+		sent = nil
+		request, response := executeRequest(c.account, "-o", "json", "get", c.kind), httptest.NewRecorder()
+		request["poll"] = c.isPoll
+		s.Handler().ServeHTTP(response, e.newStreamRequest(t.Context(), "Execute", request))
+		f := readFrame(t, response.Body)
+		for f.Exit == nil {
+			f = readFrame(t, response.Body)
+		}
+
+		wantPoll := c.isPoll && c.isSent
+		if (sent != nil) != c.isSent || sent.GetPoll() != wantPoll {
+			t.Errorf("%+v: the agent got %v", c, sent)
+		}
+		// Clouddriver caches the output of a denied poll, so a skipped poll would evict the account.
+		if f.Exit.Code == nil || (f.Exit.Denied != nil) != wantPoll {
+			t.Errorf("%+v: got the exit %+v", c, f.Exit)
+		}
 	}
 }
 

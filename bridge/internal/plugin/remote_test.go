@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -172,4 +173,24 @@ func TestRemoteAuth_ClosesStreamsOfInvalidIdentity(t *testing.T) {
 			t.Errorf("%s: %+v", name, f.Error)
 		}
 	}
+}
+
+func TestIdentityCheck_CancelsOperationsOfRevokedButNotOfExpiredCertificates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var isRevoked atomic.Bool
+		ctx, stop := withIdentityCheck(t.Context(), identity.Identity{ExpiresAt: time.Now(), Revalidate: func() error {
+			if isRevoked.Load() {
+				return io.EOF
+			}
+			return nil
+		}}, false)
+		defer stop()
+		for _, want := range []bool{false, true} {
+			isRevoked.Store(want)
+			time.Sleep(2 * identityCheckInterval)
+			if got := ctx.Err() != nil; got != want {
+				t.Errorf("revoked %t: got canceled %t", want, got)
+			}
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -32,7 +33,9 @@ type fakeGroups struct {
 func (g *fakeGroups) Rollout(ctx context.Context, request *clouddriverv1.RolloutRequest,
 	send func(*clouddriverv1.RolloutResponse)) error {
 	g.calls = append(g.calls, fmt.Sprint(request.GetId(), " ", call.CallerOf(ctx)))
-	time.Sleep(g.duration)
+	if err := backoff.Sleep(ctx, g.duration); err != nil {
+		return err
+	}
 	send(&clouddriverv1.RolloutResponse{Log: "progress"})
 	return g.err
 }
@@ -111,6 +114,20 @@ func TestRollout_SendsKeepAliveFrames(t *testing.T) {
 		groups := &fakeGroups{duration: 3*keepAliveInterval + keepAliveInterval/2}
 		if frames, code := streamGroups(t, groups, "Rollout", map[string]any{"id": "1"}); frames != 5 || code != "" {
 			t.Errorf("got %d frames and code %q, want a first frame, three keep-alives and the log line", frames, code)
+		}
+	})
+}
+
+func TestRollout_MovesToAnotherBridgeAtShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+		s, response := newTestServer(t, e.secretFile, newFakeRegistry(), nil), httptest.NewRecorder()
+		s.opts.Groups = &fakeGroups{duration: time.Hour}
+		close(s.stopping)
+		s.Handler().ServeHTTP(response, e.newStreamRequest(t.Context(), "Rollout", map[string]any{"id": "1"}))
+		readFrame(t, response.Body) // Skip the first keep-alive frame.
+		if f := readFrame(t, response.Body); f.Error == nil || f.Error.Code != "unavailable" {
+			t.Errorf("got %+v, want a retryable error", f)
 		}
 	})
 }

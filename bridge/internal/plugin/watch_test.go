@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http/httptest"
 	"path/filepath"
 	"slices"
@@ -49,12 +50,27 @@ func TestWatchAccounts_IsIncompleteUntilDatabaseIsVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
 		s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
-		for _, isRight := range []bool{false, true} {
-			s.opts.UsesRightDatabase = func(context.Context) bool { return isRight }
-			ctx, response := must.Context(t, time.Second), httptest.NewRecorder()
-			s.Handler().ServeHTTP(response, e.newStreamRequest(ctx, "WatchAccounts", struct{}{}))
-			if f := readFrame(t, response.Body); f.end || f.Complete != isRight {
-				t.Errorf("right database %t: got %+v", isRight, f)
+		serve := func(procedure string, duration time.Duration) io.Reader {
+			response := httptest.NewRecorder()
+			s.Handler().ServeHTTP(response, e.newStreamRequest(must.Context(t, duration), procedure, struct{}{}))
+			return response.Body
+		}
+		// The check succeeds only once, because its result must last through a database outage.
+		results := []bool{false, false, true}
+		s.opts.UsesRightDatabase = func(context.Context) (isRight bool) {
+			if len(results) > 0 {
+				isRight, results = results[0], results[1:]
+			}
+			return isRight
+		}
+
+		if f := readFrame(t, serve("HoldNewAccounts", time.Second)); f.end || f.Complete {
+			t.Errorf("got %+v, so Clouddriver's cleanup would delete the rows of all agents", f)
+		}
+		body := serve("WatchAccounts", 3*keepAliveInterval)
+		for i, want := range []bool{false, true, true} {
+			if f := readFrame(t, body); f.end || f.Complete != want {
+				t.Errorf("list %d: got %+v, want complete %t", i, f, want)
 			}
 		}
 	})
@@ -147,8 +163,15 @@ func TestHoldNewAccounts_HoldsUntilCallerDisconnects(t *testing.T) {
 		t.Errorf("after the caller disconnected, the cause is %v", cause)
 	}
 
+	loading := newAccount("a")
+	loading.ExtraCachingAgents = []string{"earlier"}
+	r.set(false, loading)
+	list = readFrame(t, e.stream(t.Context(), "HoldNewAccounts", struct{}{}).Body)
+	if list.Complete || !slices.Contains(list.Accounts[0].CachingAgents, "earlier") {
+		t.Errorf("while the accounts are loading: %+v", list)
+	}
+
 	// Clouddriver's cleanup continues when the bridge stops, so the cause must differ.
-	readFrame(t, e.stream(t.Context(), "HoldNewAccounts", struct{}{}).Body)
 	e.stop()
 	if cause := <-r.holdEnded; errors.Is(cause, context.Canceled) {
 		t.Errorf("after the bridge stopped, the cause is %v", cause)
