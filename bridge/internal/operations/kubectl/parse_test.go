@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -174,7 +176,7 @@ func TestParse_RejectsUnsupportedInput(t *testing.T) {
 		{"top po a -l b=c", "", "only one of NAME or selector can be provided"},
 		{"exec web -- sh", "", "exec is not supported"},
 		{"frobnicate pod", "", `unknown command "frobnicate"`},
-		{"-o json get pod --frobnicate=1", "", "unknown flag: --frobnicate"},
+		{"-o json get pod --frobnicate=1", "", "unknown flag: --frobnicate (get supports --all-namespaces "},
 		{"-o json get pod -Z", "", "unknown shorthand flag: 'Z'"},
 		{"--kubeconfig=/etc/x -o json get pod", "", "--kubeconfig is not allowed"},
 		{"-o json --token=abc get pod", "", "--token is not allowed"},
@@ -220,6 +222,15 @@ func TestParse_RejectsUnsupportedInput(t *testing.T) {
 		{"top pod --frobnicate", "", "unknown flag"},
 		{"top pod a/b", "", "invalid pod name"},
 		{"delete pod/a --force", "", "unknown flag: --force"},
+		{"delete pod/ -l a=b", "", "must have a single resource and name"},
+		{"delete /a", "", "must have a single resource and name"},
+		{"delete pod/a b", "", "must have a single resource and name"},
+		{"apply -o json -f - -f more", manifest, "-f - is required"},
+		{"-o json get pod a --field-selector x=y", "", "name cannot be provided when a selector is specified"},
+		{"-o json get pod a b --field-selector x=y", "", "name cannot be provided when a selector is specified"},
+		{"--request-timeout=-1s -o json get pod", "", "Invalid timeout value"},
+		{"logs a\x00b", "", "invalid name"},
+		{"get --help", "", "help is not supported"},
 	} {
 		t.Run(test.line, func(t *testing.T) {
 			op, mutation, err := Parse(strings.Fields(test.line), []byte(test.stdin))
@@ -234,6 +245,23 @@ func TestParse_RejectsUnsupportedInput(t *testing.T) {
 				t.Errorf("rendered %q, %q, %d", stdout, stderr, exit)
 			}
 		})
+	}
+}
+
+func TestParse_RejectsInputThatExpandsBeyondLimits(t *testing.T) {
+	aliases := "a0: &a0 [x, x]\n"
+	for i := range 30 {
+		aliases += fmt.Sprintf("a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
+	}
+	names := slices.Repeat([]string{"a"}, 100)
+	for name, arguments := range map[string][]string{
+		"manifests": {"apply", "-o", "json", "-f", "-"},
+		"patch":     {"patch", "pod/a", "--patch", aliases},
+		"names":     append([]string{"-o", "json", "get", strings.Repeat("k", maxResourceNamesBytes/100)}, names...),
+	} {
+		if _, _, err := Parse(arguments, []byte(aliases)); !isUsageError(err) {
+			t.Errorf("%s: got %v, want a usage error", name, err)
+		}
 	}
 }
 

@@ -37,6 +37,12 @@ func TestRender_MatchesKubectl(t *testing.T) {
 	inContext := serverFailure("NotFound", `deployments.apps "web" not found`)
 	inContext.Context = `error when replacing "STDIN"`
 
+	withColon := serverFailure("Conflict", "the object has been modified")
+	withColon.Context = `for: "STDIN":`
+	withNotes := doneOutcome()
+	withNotes.Notes = []string{"first\n", "second"}
+	recordedOp := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{ChangeCause: "kubectl"}}}
+
 	for _, test := range []struct {
 		name           string
 		op             *linkv1.Operation
@@ -60,6 +66,11 @@ func TestRender_MatchesKubectl(t *testing.T) {
 			"Error from server (Conflict): Apply failed with 1 conflict: conflict with \"x\"\n", 1},
 		{"in context", applyOp, doneOutcome(inContext), "",
 			"Error from server (NotFound): error when replacing \"STDIN\": deployments.apps \"web\" not found\n", 1},
+		{"context with a colon", applyOp, doneOutcome(withColon), "",
+			"Error from server (Conflict): for: \"STDIN\": the object has been modified\n", 1},
+		{"notes", applyOp, withNotes, "", "first\nsecond\n", 0},
+		{"recorded", recordedOp, doneOutcome(), "",
+			"Flag --record has been deprecated, --record will be removed in the future\n", 0},
 		{"no reason", getOp, doneOutcome(serverFailure("", "the server is shutting down")), "",
 			"Error from server: the server is shutting down\n", 1},
 		{"unauthorized", getOp, doneOutcome(serverFailure("Unauthorized", "Unauthorized")), "",
@@ -131,6 +142,23 @@ func TestRender_FormatsBridgeErrorLikeKubectl(t *testing.T) {
 		errors.New(`agent for account "prod-eu" is not connected (last seen 4m12s ago at bridge b1); waited 15s`))
 	if want := "error: agent for account \"prod-eu\" is not connected (last seen 4m12s ago at bridge b1); waited 15s\n"; stderr != want || exit != 1 {
 		t.Errorf("got %q %d", stderr, exit)
+	}
+}
+
+func TestErrorMessage_IsEmptyOnlyAfterSuccess(t *testing.T) {
+	for name, c := range map[string]struct {
+		outcome *linkv1.Outcome
+		err     error
+	}{
+		"success":    {doneOutcome(), nil},
+		"error":      {doneOutcome(), errors.New("the output was not written")},
+		"failure":    {doneOutcome(&linkv1.Failure{}), nil},
+		"unknown":    {&linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN}, nil},
+		"no outcome": {nil, nil},
+	} {
+		if got := ErrorMessage(applyOp, c.outcome, c.err); (got == "") != (name == "success") {
+			t.Errorf("%s: got %q", name, got)
+		}
 	}
 }
 
