@@ -40,13 +40,19 @@ func TestGuard_KeepsTeamsWithinNamespacesOfEveryAccount(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, err, want)
 		}
 		account, _ := all.Find(team, name)
-		err := namespaces.CheckObject(account, kube.Ref{Kind: "secret", Namespace: "billing"})
-		if (err != nil) != (name == "limited") {
-			t.Errorf("%s: the object got %v", name, err)
+		for _, ref := range []kube.Ref{{Kind: "secret", Namespace: "billing"}, {Kind: "node"}} {
+			if err := namespaces.CheckObject(account, ref); (err != nil) != (name == "limited") {
+				t.Errorf("%s: the %s got %v", name, ref.Kind, err)
+			}
 		}
 	}
 	guard := namespaces.Guard{Accounts: all} // A command that passes would panic.
 	if _, err := guard.Run(team, "limited", op, call.Options{}, io.Discard); !errors.Is(err, namespaces.ErrDenied) {
 		t.Errorf("got %v, want ErrDenied", err)
+	}
+	op = &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: "namespace", Name: "shop"}}}
+	_, err = guard.Run(team, "limited", op, call.Options{IsMutation: true}, io.Discard)
+	if !errors.Is(err, namespaces.ErrDenied) {
+		t.Errorf("change of the team's own Namespace: got %v, want ErrDenied", err)
 	}
 }
