@@ -38,6 +38,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // waitTimeout limits every wait for a condition.
 const waitTimeout = 30 * time.Second
 
+// malformedAddress is rejected before any connection attempt or DNS query.
+const malformedAddress = "127.0.0.1:%zz"
+
 // testBridge has the parts of a bridge that handle operations: a registry, a router, and the peer client and server, on
 // a real database. Tests play the agents by sending frames on their streams.
 type testBridge struct {

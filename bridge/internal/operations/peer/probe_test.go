@@ -1,7 +1,9 @@
 package peer_test
 
 import (
+	"context"
 	"crypto/tls"
+	"log/slog"
 	"net"
 	"reflect"
 	"slices"
@@ -35,6 +37,19 @@ type fakeDirectory struct {
 
 func (d *fakeDirectory) RefreshedAt() time.Time            { return d.now }
 func (d *fakeDirectory) RegisteredBridges() []store.Bridge { return slices.Clone(d.bridges) }
+func (d *fakeDirectory) OtherBridges() []store.Bridge      { return d.bridges }
+
+// LocalSessions returns one session for every account. RemoteSessions returns one on each bridge.
+func (d *fakeDirectory) LocalSessions(string) []*store.Agent {
+	return []*store.Agent{{SessionID: "local"}}
+}
+
+func (d *fakeDirectory) RemoteSessions(string) (sessions []*store.Agent) {
+	for _, b := range d.bridges {
+		sessions = append(sessions, &store.Agent{BridgeName: b.Name, BridgeAddress: b.Address})
+	}
+	return sessions
+}
 
 func (d *fakeDirectory) SessionCounts() map[string]int {
 	counts := map[string]int{}
@@ -54,6 +69,7 @@ func newProber(authority *identity.Authority, address string) prober {
 	d := &fakeDirectory{now: time.Now(), bridges: []store.Bridge{{Name: "there", Address: address}},
 		agents: []store.Agent{{BridgeName: "there"}}}
 	return prober{peer.NewClient(peer.Options{Directory: d, BridgeName: "here", PeerName: identity.PeerName,
+		Log:       slog.New(slog.DiscardHandler),
 		TLSConfig: func(other string) *tls.Config { return authority.PeerClientConfig("here", other) }}), d}
 }
 
@@ -71,6 +87,9 @@ func servePeer(t *testing.T, config *tls.Config, service peerv1.PeerServiceServe
 	must.NoError(t, err)
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)))
 	peerv1.RegisterPeerServiceServer(server, service)
+	if inspections, ok := service.(peerv1.InspectionServiceServer); ok {
+		peerv1.RegisterInspectionServiceServer(server, inspections)
+	}
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(server.Stop)
 	return listener.Addr().String()
@@ -115,6 +134,7 @@ func TestProbe_ReportsOnlyLastingFailuresOfLiveBridges(t *testing.T) {
 		"itself":         {serve(ca, "here"), reasoncode.Mismatch, `"here" responds`, "peers.advertise"},
 		"another bridge": {serve(ca, "beyond"), reasoncode.Mismatch, `"beyond" responds`, "peers.advertise"},
 		"another CA":     {serve(newAuthority(), "there"), reasoncode.TLSFailed, "unknown authority", "Istio"},
+		"bad address":    {malformedAddress, reasoncode.Unreachable, malformedAddress, "peers.advertise"},
 		"no address":     {"", reasoncode.Missing, "no peer address", "peers.address"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -157,6 +177,15 @@ func TestProbe_ReportsOnlyLastingFailuresOfLiveBridges(t *testing.T) {
 			t.Errorf("got %v and %v, want only %v", got, p.RemoteProblems(), want)
 		}
 	}
+	stopping := newProber(ca, serve(ca, "there", finding))
+	stopping.probe(t, 1)
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	stopping.ProbeAll(canceled, stopping.now)
+	if got := stopping.RemoteProblems(); len(got["there"]) != 1 {
+		t.Errorf("a canceled probe replaced the last result with %v", got)
+	}
+
 	p := newProber(ca, blocked.Address())
 	p.agents = nil
 	if got := p.probe(t, 4); len(got) != 1 || got[0].Level != problem.Warning {
@@ -203,6 +232,17 @@ func TestProbe_ReportsSilentBridgeWhileItsPodExists(t *testing.T) {
 	fallSilent(p)
 	if got := p.probe(t, 1); got != nil {
 		t.Errorf("another pod has the address: %v", got)
+	}
+
+	p = newProber(ca, malformedAddress)
+	p.probe(t, 1)
+	fallSilent(p)
+	if got := p.probe(t, 1); got != nil {
+		t.Errorf("no pod has the address: %v", got)
+	}
+	p.bridges[0].Address = exited
+	if got := p.probe(t, 1); got != nil {
+		t.Errorf("a new pod has the address of a bridge that is gone: %v", got)
 	}
 
 	finding := problem.Finding{Check: "database-reachable", Level: problem.Fault, Code: reasoncode.Unreachable}
