@@ -5,6 +5,12 @@ import (
 	"time"
 )
 
+// These errors of Resync are only displayed outside tests.
+var (
+	ErrResyncInProgress = errResyncInProgress
+	ErrResyncTimeout    = errResyncTimeout
+)
+
 // RefreshCapacity does not wait for the next balancing round.
 func (s *Service) RefreshCapacity(now time.Time) { s.refreshCapacity(now) }
 
@@ -38,4 +44,9 @@ func (s *Service) TakeOver(account string, epoch uint64) {
 	for _, d := range s.declarers.find(account) {
 		d.session.requestAttach(account, epoch)
 	}
+}
+
+// RemoveAccountsWithoutAgent runs the delayed check that follows a removal which another agent has prevented.
+func (s *Service) RemoveAccountsWithoutAgent(ctx context.Context, names ...string) {
+	newActionRunner(&session{service: s, log: s.cfg.Log}).removeAccountsWithoutAgent(ctx, names)
 }

@@ -81,6 +81,8 @@ type fixture struct {
 	token, tokenID string
 	// openAuthenticated opens a session stream with the current credentials, which default to token.
 	openAuthenticated func() *fakeAgent
+	// metadata is added to the sessions that request a challenge.
+	metadata metadata.MD
 }
 
 func newFixture(t *testing.T, d *storetest.DB, name string, cacheOpts cache.Options) *fixture {
@@ -202,6 +204,8 @@ type fakeAgent struct {
 	down   chan *linkv1.SessionDown
 	// sendMu serializes sends.
 	sendMu sync.Mutex
+	// lastHeartbeat is the number of the last heartbeat that was sent.
+	lastHeartbeat atomic.Uint64
 	// err is the final error of the session stream. Read it only after down is closed.
 	err        error
 	disconnect context.CancelFunc
@@ -266,9 +270,21 @@ func (a *fakeAgent) sendHeartbeats() {
 			return
 		case <-ticker.C:
 			// The stream may be closing.
-			_ = a.send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{}}})
+			_ = a.send(heartbeatFrame(a.lastHeartbeat.Add(1)))
 		}
 	}
+}
+
+// awaitHeartbeatReply returns when the bridge has handled the session frames sent so far, and their replies were read.
+func (a *fakeAgent) awaitHeartbeatReply() {
+	a.t.Helper()
+	number := a.lastHeartbeat.Add(1)
+	a.mustSend(heartbeatFrame(number))
+	a.awaitFrame("the heartbeat", func(f *linkv1.SessionDown) bool { return f.GetHeartbeat().GetNumber() >= number })
+}
+
+func heartbeatFrame(number uint64) *linkv1.SessionUp {
+	return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{Number: number}}}
 }
 
 func helloFrame(instance string, resumes []*linkv1.Resume, names ...string) *linkv1.SessionUp {

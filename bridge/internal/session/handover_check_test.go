@@ -85,6 +85,13 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 		a.sendHandoverResult(firstCheck)
 		must.NoError(t, must.Receive(t, waitTimeout, "the result", first))
 
+		// An operator's agent may receive a kubeconfig, and a result with a problem needs no declaration.
+		failed := caller.startHandoverCheck(ctx, agent,
+			&linkv1.HandoverCheck{Account: "prod", Assign: &linkv1.Assign{Account: "prod"}})
+		a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_HandoverCheckResult{
+			HandoverCheckResult: &linkv1.HandoverCheckResult{Id: a.awaitHandoverCheck().GetId(), Problem: "denied"}}})
+		must.NoError(t, must.Receive(t, waitTimeout, "the result", failed))
+
 		expectError(caller.startHandoverCheck(ctx, agent, &linkv1.HandoverCheck{Account: "other"}), "not authorized")
 
 		interrupted := caller.startHandoverCheck(ctx, agent, prod)
@@ -127,6 +134,8 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 	}
 
 	expectError(p.relay.startHandoverCheck(ctx, store.Agent{BridgeName: "gone"}, prod), "bridge gone is not running")
+	p.home.waitFor("the other bridge", func() bool { return len(p.home.directory.OtherBridges()) == 1 })
+	expectError(p.home.startHandoverCheck(ctx, store.Agent{BridgeName: "relay"}, prod), "has no peer address")
 	p.peers.replace(t, func(grpc.ServiceRegistrar) {})
 	expectError(p.relay.startHandoverCheck(ctx, store.Agent{BridgeName: "home"}, prod), "bridge home is too old")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -49,4 +50,30 @@ func TestProblemReport_CoversOnlyAuthorizedAccounts(t *testing.T) {
 	})
 	a.disconnect()
 	w.waitFor("the problems are cleared", func() bool { return len(tracker.List())+len(w.service.Problems()) == 0 })
+}
+
+func TestProblemReport_ShowsWhichRejectedAccountsNeedAgent(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, storetest.Migrated(t), "b", cache.Options{})
+	old := w.connect("old", "mine-served", "mine-released", "yours")
+	for _, account := range []string{"mine-served", "mine-released", "yours"} {
+		old.awaitAttached(account)
+	}
+	_, _, err := w.registry.Release(t.Context(), "mine-released")
+	must.NoError(t, err)
+
+	report := &linkv1.ProblemReport{}
+	for _, name := range []string{"mine-served", "mine-released", "mine-unknown", "yours"} {
+		report.Problems = append(report.Problems, &linkv1.Problem{Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED,
+			Account: name, ReasonCode: string(reasoncode.DeclarationRejected)})
+	}
+	w.token = w.createScopedToken(t)
+	a := w.connect("new")
+	a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_ProblemReport{ProblemReport: report}})
+
+	response := a.awaitFrame("response", func(f *linkv1.SessionDown) bool { return f.GetServedElsewhere() != nil })
+	want := map[string]bool{"mine-served": true, "mine-released": false, "mine-unknown": false}
+	if got := response.GetServedElsewhere().GetAccounts(); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }

@@ -100,6 +100,7 @@ func (w *fixture) openWithNonce(nonce string) *fakeAgent {
 	w.t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))
 	w.t.Cleanup(cancel)
+	ctx = metadata.NewOutgoingContext(ctx, w.metadata)
 	stream, err := w.client().Session(metadata.AppendToOutgoingContext(ctx, proof.NonceMetadata, nonce))
 	if err != nil {
 		w.t.Fatal(err)

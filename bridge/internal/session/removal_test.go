@@ -1,10 +1,12 @@
 package session_test
 
 import (
+	"log/slog"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -242,4 +244,103 @@ func TestRemoval_FreesNameForRejectedAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	wrong.awaitAttached("prod")
+}
+
+// A failed query must neither remove an account nor confirm its removal.
+func TestRemoval_RetriesFailedQuery(t *testing.T) {
+	t.Parallel()
+	server := storetest.Start(t)
+	for table, account := range map[string]string{
+		"fairlead_release": sharedTokenAccount, // The owner is unknown.
+		"fairlead_session": "a",                // The other agents are unknown.
+		"fairlead_account": "a",                // The removal itself fails.
+	} {
+		t.Run(table, func(t *testing.T) {
+			t.Parallel()
+			w := newFixture(t, server.NewMigratedDatabase(t), "b", cache.Options{})
+			key, chain := w.enroll(t, w.token)
+			w.openAuthenticated = func() *fakeAgent { return w.openWithProof(t, key, chain) }
+			a := w.connect("i", account)
+			a.awaitAttached(account)
+
+			w.db.Exec(t, "RENAME TABLE "+table+" TO away")
+			a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
+				Removed: []string{account}}}})
+			w.expectFailedRemoval(account)
+
+			w.db.Exec(t, "RENAME TABLE away TO "+table)
+			a.mustSend(declarationFrame()) // This skips the retry delay.
+			a.awaitFrame("the verdict", func(f *linkv1.SessionDown) bool { return f.GetVerdict().GetRemoved() })
+			if n := w.db.CountRows(t, "fairlead_account", "NOT removing"); n != 0 {
+				t.Error("the removal was confirmed, but the account remains")
+			}
+		})
+	}
+}
+
+func TestRemoval_DelayedCheckRemovesOnlyUnservedAccounts(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, storetest.Migrated(t), "b", cache.Options{})
+	a := w.connect("i", "served", "unserved")
+	a.awaitAttached("unserved")
+	a.mustSend(declarationFrame("served"))
+	w.waitFor("only one account is served", func() bool {
+		return len(w.directory.LocalSessions("served")) == 1 && len(w.directory.LocalSessions("unserved")) == 0
+	})
+
+	w.db.Exec(t, "RENAME TABLE fairlead_session TO away")
+	w.service.RemoveAccountsWithoutAgent(t.Context(), "served", "unserved")
+	w.db.Exec(t, "RENAME TABLE away TO fairlead_session")
+	if !w.hasAccount("served") || !w.hasAccount("unserved") {
+		t.Fatal("an account was removed although its agents were unknown")
+	}
+
+	w.service.RemoveAccountsWithoutAgent(t.Context(), "served", "unserved")
+	if !w.hasAccount("served") || w.hasAccount("unserved") {
+		t.Error("known:", w.hasAccount("served"), w.hasAccount("unserved"))
+	}
+}
+
+// Operations must not reach the former cluster through a replica that still has the old credentials.
+func TestAccountMove_RejectsAgentOfFormerCluster(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, storetest.Migrated(t), "b", cache.Options{})
+	declare := func(instance string, account *linkv1.Account) *fakeAgent {
+		a := w.connect(instance)
+		a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
+			Accounts: []*linkv1.Account{account}}}})
+		return a
+	}
+	former := declare("former", &linkv1.Account{Name: "a", Cluster: []string{"ca:a"}})
+	former.awaitAttached("a")
+
+	declare("moved", &linkv1.Account{Name: "a", Cluster: []string{"ca:b"}, FormerCluster: []string{"ca:a"}})
+	expectVerdicts(t, former, map[string]bool{"a": false})
+}
+
+// An account is accepted before the directory lists its session.
+func TestRemoval_KeepsAccountOfUnlistedAgent(t *testing.T) {
+	t.Parallel()
+	resumed := make(chan struct{})
+	defer close(resumed)
+	w := newFixtureWith(t, storetest.Migrated(t), "b", cache.Options{},
+		func(c *session.Config) { c.Log = slog.New(slowDetachLog{c.Log.Handler(), resumed}) })
+	next := w.connect("next", "other")
+	next.awaitAttached("other")
+	next.mustSend(declarationFrame("a"))
+	next.awaitAttached("a")
+
+	w.connect("hook").mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
+		Removed: []string{"a"}}}})
+	w.expectFailedRemoval("a")
+}
+
+func (w *fixture) expectFailedRemoval(account string) {
+	w.t.Helper()
+	w.waitFor("the failure", func() bool {
+		return w.log.Contains("failed to process the agent's accounts") || !w.hasAccount(account)
+	})
+	if !w.hasAccount(account) {
+		w.t.Fatal("the account was removed")
+	}
 }

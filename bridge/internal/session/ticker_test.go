@@ -1,7 +1,6 @@
 package session
 
 import (
-	"context"
 	"io"
 	"log/slog"
 	"maps"
@@ -12,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/testing/must"
-	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -49,6 +47,8 @@ func TestSessionTicker_DrainsOrClosesSessionOfInvalidIdentity(t *testing.T) {
 	const drained = linkv1.Close_CODE_UNSPECIFIED
 	failWith := func(err error) func() error { return func() error { return err } }
 	s := New(Config{Accounts: accounts.New(accounts.Options{}), Log: slog.New(slog.DiscardHandler)})
+	invalidated := make(chan struct{})
+	close(invalidated)
 	for name, c := range map[string]struct {
 		identity identity.Identity
 		want     linkv1.Close_Code
@@ -57,26 +57,16 @@ func TestSessionTicker_DrainsOrClosesSessionOfInvalidIdentity(t *testing.T) {
 		"accounts added": {identity.Identity{Revalidate: failWith(identity.ErrAccountsAdded)}, drained},
 		"rules changed":  {identity.Identity{Revalidate: failWith(identity.ErrRulesChanged)}, linkv1.Close_CODE_RETRY},
 		"revoked":        {identity.Identity{Revalidate: failWith(io.EOF)}, linkv1.Close_CODE_REFUSED},
+		"invalidated":    {identity.Identity{Invalidated: invalidated}, linkv1.Close_CODE_REFUSED},
 		"key refused": {identity.Identity{CheckKey: func(string) error { return io.EOF }},
 			linkv1.Close_CODE_REFUSED},
 	} {
-		machine, err := link.NewBridge(time.Now(), link.BridgeConfig{Session: "s", Secret: "x", Format: 1,
-			Rand: rand.New(rand.NewPCG(1, 1)), LinkID: linkID})
-		must.NoError(t, err)
-		machine.ReceivedSession(time.Now(), &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
-			Capability: uint32(link.Current), CatsFormat: 1, Agent: &linkv1.Agent{Instance: "i"}}}})
-		machine.NextSession() // This is the Welcome.
-		stopped := &wake.Worker{}
-		stopped.Stop()
-		sess := &session{service: s, identity: c.identity, stateMachine: machine, log: s.cfg.Log,
-			sessionWriter: stopped, actionWorker: stopped, notifierWorker: stopped}
-		sess.ctx, sess.cancel = context.WithCancel(t.Context())
-
+		sess := newIdleSession(t, s, c.identity)
 		if expiry := c.identity.ExpiresAt; !expiry.IsZero() && sess.nextTickAt(time.Now()).After(expiry) {
 			t.Errorf("%s: no tick is due at the expiry", name)
 		}
 		s.ticker.visit(tickVisit{session: sess, needsTick: true})
-		frame := machine.NextSession()
+		frame := sess.stateMachine.NextSession()
 		if frame.GetClose().GetCode() != c.want || (frame.GetDrain() != nil) != (c.want == drained) {
 			t.Errorf("%s: got %v, want the code %s", name, frame, c.want)
 		}

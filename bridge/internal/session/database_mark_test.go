@@ -1,0 +1,62 @@
+package session_test
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// recordingMarks issues a new mark on each call, and records the marks that agents return.
+type recordingMarks struct {
+	fakeMarks
+
+	issued   atomic.Uint32
+	returned chan string
+}
+
+func (m *recordingMarks) Current() []byte    { return []byte{byte(m.issued.Add(1))} }
+func (m *recordingMarks) Return(mark []byte) { m.returned <- string(mark) }
+
+// An agent's mark is the evidence of a database restore, so the bridge must read it before replacing it.
+func TestDatabaseMark_IsReplacedOnlyAfterHello(t *testing.T) {
+	t.Parallel()
+	marks := &recordingMarks{returned: make(chan string, 10)}
+	w := newFixtureWith(t, storetest.Migrated(t), "b", cache.Options{},
+		func(c *session.Config) { c.DatabaseMarks = marks })
+
+	a := w.openAuthenticated()
+	a.mustSend(heartbeatFrame(1))
+	if f := must.Receive(t, waitTimeout, "the close", a.down); f.GetClose() == nil || f.GetDatabaseMark() != nil {
+		t.Errorf("without a Hello, got %v", f)
+	}
+
+	a = w.openAuthenticated()
+	hello := helloFrame("i", nil, "a")
+	hello.GetHello().DatabaseMark = []byte("kept")
+	a.mustSend(hello)
+	welcome := must.Receive(t, waitTimeout, "the Welcome", a.down)
+	if len(marks.returned) != 1 || <-marks.returned != "kept" || welcome.GetDatabaseMark() == nil {
+		t.Errorf("the kept mark was not read, or %v has no mark", welcome)
+	}
+
+	a.secret = welcome.GetWelcome().GetSessionSecret()
+	operations := a.openOperations()
+	a.awaitAttached("a")
+	result := w.startOperation(t, "a")
+	start := awaitStart(t, operations)
+	completeOperation(t, operations, start.GetId(), result)
+	if start.GetDatabaseMark() == nil {
+		t.Error("the operation has no mark")
+	}
+
+	a.mustSend(hello)
+	a.awaitClose(linkv1.Close_CODE_PROTOCOL)
+	if len(marks.returned) > 0 {
+		t.Error("the mark of a second Hello was read")
+	}
+}

@@ -1,0 +1,152 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/capacity"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/wake"
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// newUnloadedService returns a service without a database, whose registry has not loaded its accounts.
+func newUnloadedService(opts accounts.Options) *Service {
+	return New(Config{Accounts: accounts.New(opts), Log: slog.New(slog.DiscardHandler)})
+}
+
+// newIdleSession returns a welcomed session without streams. Its workers are stopped, so its queues keep their items.
+func newIdleSession(t *testing.T, s *Service, id identity.Identity) *session {
+	t.Helper()
+	machine, err := link.NewBridge(time.Now(), link.BridgeConfig{Session: "s", Secret: "x", Format: 1,
+		Rand: rand.New(rand.NewPCG(1, 1)), LinkID: linkID})
+	must.NoError(t, err)
+	machine.ReceivedSession(time.Now(), &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
+		Capability: uint32(link.Current), CatsFormat: 1, Agent: &linkv1.Agent{Instance: "i"}}}})
+	machine.NextSession() // This is the Welcome.
+
+	stopped := &wake.Worker{}
+	stopped.Stop()
+	sess := &session{service: s, identity: id, stateMachine: machine, log: s.cfg.Log, isAdmitted: true,
+		accounts: accountStates{}, sessionWriter: stopped, actionWorker: stopped, notifierWorker: stopped}
+	sess.ctx, sess.cancel = context.WithCancel(t.Context())
+	return sess
+}
+
+func TestUnloadedRegistry_IsNotEmpty(t *testing.T) {
+	s := newUnloadedService(accounts.Options{})
+	if !s.needsAgent("a") || !s.mayBeServed("a") {
+		t.Errorf("needsAgent is %t and mayBeServed is %t, want both", s.needsAgent("a"), s.mayBeServed("a"))
+	}
+
+	team := identity.Identity{Role: identity.RoleTeamManager, Patterns: []string{"a"}}
+	verdicts, err := newActionRunner(newIdleSession(t, s, team)).removeAccounts(t.Context(), []string{"a"})
+	if len(verdicts) > 0 || err == nil {
+		t.Errorf("a team's removal got %v and %v, want only an error", verdicts, err)
+	}
+}
+
+func TestSession_ReconnectsAfterReplacementPolicyChanges(t *testing.T) {
+	s := newUnloadedService(accounts.Options{PolicyFor: func(string) accounts.Policy {
+		return accounts.Policy{ReplaceAfter: time.Hour}
+	}})
+	for _, wasShared := range []bool{false, true} {
+		sess := newIdleSession(t, s, identity.Identity{Patterns: []string{"a"}})
+		sess.isIdentityShared = wasShared
+		sess.reconnectIfPolicyChanged()
+		if isDrained := sess.stateMachine.NextSession().GetDrain() != nil; isDrained == wasShared {
+			t.Errorf("the identity was shared: %t; the session is drained: %t", wasShared, isDrained)
+		}
+	}
+}
+
+func TestSession_LimitsQueuedEvents(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(accounts.Options{}), identity.Identity{})
+	for range maxPendingEvents + 1 {
+		sess.handleSessionFrame(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{}}})
+		sess.handleInventoryFrame(&linkv1.InventoryUp{Account: "undeclared"})
+	}
+	if len(sess.assignFailures) != maxPendingEvents || len(sess.pendingEvents) != maxPendingEvents {
+		t.Errorf("%d failures and %d events are queued", len(sess.assignFailures), len(sess.pendingEvents))
+	}
+}
+
+func TestProblemReport_IsLimited(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(accounts.Options{}), identity.Identity{Patterns: []string{"*"}})
+	long := &linkv1.Problem{Message: strings.Repeat("x", 2*link.MaxProblemLength)}
+	sess.receiveProblemReport(&linkv1.ProblemReport{
+		Problems: slices.Repeat([]*linkv1.Problem{long}, link.MaxReportedProblems+1)})
+	if got := sess.reportedProblems(); len(got) != link.MaxReportedProblems || got[0].GetMessage() == long.Message {
+		t.Errorf("%d problems were kept, or a message was not truncated", len(got))
+	}
+
+	sess.receiveProblemReport(&linkv1.ProblemReport{Problems: []*linkv1.Problem{{Account: "in\nvalid"},
+		{Account: "in\nvalid", Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED}}})
+	if len(sess.reportedProblems()) > 0 || sess.nextSessionFrame() != nil {
+		t.Error("a problem with an invalid account name was not ignored")
+	}
+}
+
+func TestSession_LimitsPendingSessions(t *testing.T) {
+	s := newUnloadedService(accounts.Options{})
+	addUntilBusy := func(token string) (added []*session) {
+		for range maxPendingSessions + 1 {
+			sess := &session{service: s, secret: newSecret(), identity: identity.Identity{Name: token}}
+			if errors.Is(s.addSession(sess), errBusy) {
+				break
+			}
+			added = append(added, sess)
+		}
+		return added
+	}
+
+	first, second := addUntilBusy("first"), addUntilBusy("second")
+	if len(first) != maxPendingSessionsPerIdentity || len(first)+len(second) != maxPendingSessions {
+		t.Fatalf("the identities have %d and %d pending sessions", len(first), len(second))
+	}
+	s.removeSession(first[0])
+	if s.tryAdmit(first[0], capacity.Agent{}) {
+		t.Error("a session was admitted after it ended")
+	}
+	if added := addUntilBusy("first"); len(added) != 1 {
+		t.Errorf("%d sessions replaced one that ended", len(added))
+	}
+}
+
+// The bridge reports a repaired account as complete, so no row group may be left to compare.
+func TestRepair_EndsOnlyAfterEveryRowGroupMatches(t *testing.T) {
+	s := newUnloadedService(accounts.Options{})
+	const applications = string(cats.Applications)
+	for name, c := range map[string]struct {
+		inSync map[string]bool
+		want   bool
+	}{
+		"all match":                     {map[string]bool{applications: true, "pod": true}, true},
+		"the agent's group differs":     {map[string]bool{applications: true, "pod": true, "service": false}, false},
+		"a stored group is not checked": {map[string]bool{applications: true}, false},
+		"applications are not checked":  {map[string]bool{"pod": true}, false},
+	} {
+		sess := newIdleSession(t, s, identity.Identity{})
+		for kind, matches := range c.inSync {
+			sess.setRowGroupInSync("a", &linkv1.Group{Type: kind}, matches)
+		}
+		r := &cacheRepair{confirmations: repairConfirmations, storedGroups: []*linkv1.Group{{Type: "pod"}}}
+		if sess.confirmRepair(time.Now(), "a", r) {
+			t.Errorf("%s: the repair ended before the stored row groups were read", name)
+		}
+		r.hasStoredGroups = true
+		if got := sess.confirmRepair(time.Now(), "a", r); got != c.want {
+			t.Errorf("%s: the repair ended: %t", name, got)
+		}
+	}
+}
