@@ -3,6 +3,7 @@ package session_test
 import (
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/session"
@@ -13,14 +14,14 @@ import (
 
 // recordingMarks issues a new mark on each call, and records the marks that agents return.
 type recordingMarks struct {
-	fakeMarks
-
-	issued   atomic.Uint32
-	returned chan string
+	issued      atomic.Uint32
+	lastRestore atomic.Int64
+	returned    chan string
 }
 
 func (m *recordingMarks) Current() []byte    { return []byte{byte(m.issued.Add(1))} }
 func (m *recordingMarks) Return(mark []byte) { m.returned <- string(mark) }
+func (m *recordingMarks) LastRestore() int64 { return m.lastRestore.Load() }
 
 // An agent's mark is the evidence of a database restore, so the bridge must read it before replacing it.
 func TestDatabaseMark_IsReplacedOnlyAfterHello(t *testing.T) {
@@ -44,6 +45,7 @@ func TestDatabaseMark_IsReplacedOnlyAfterHello(t *testing.T) {
 		t.Errorf("the kept mark was not read, or %v has no mark", welcome)
 	}
 
+	go a.sendHeartbeats()
 	a.secret = welcome.GetWelcome().GetSessionSecret()
 	operations := a.openOperations()
 	a.awaitAttached("a")
@@ -58,5 +60,28 @@ func TestDatabaseMark_IsReplacedOnlyAfterHello(t *testing.T) {
 	a.awaitClose(linkv1.Close_CODE_PROTOCOL)
 	if len(marks.returned) > 0 {
 		t.Error("the mark of a second Hello was read")
+	}
+}
+
+func TestRestore_IsRepairedDespiteFailedWrite(t *testing.T) {
+	t.Parallel()
+	marks := &recordingMarks{returned: make(chan string, 1000)}
+	w, storage := newFaultyFixture(t, func(c *session.Config) {
+		c.DatabaseMarks = marks
+		c.CacheCheckInterval, c.ApplicationCheckInterval = time.Hour, time.Hour
+	})
+	agent := joinAccounts(w, "a", 1).agents[0]
+	storage.fail("CompleteRepair", agent.account, errInjected)
+	const restoredAt = 1000
+	w.expectRepair("a restore", func() {
+		w.db.Exec(t, "UPDATE cats_v1_pod SET body_hash = REPEAT('0', 64)")
+		w.db.Exec(t, "INSERT INTO fairlead_continuity (id, mark, restored) VALUES ('restore-after-0', 0, ?)", restoredAt)
+		marks.lastRestore.Store(restoredAt)
+		storage.awaitFailures(t, "CompleteRepair", agent.account, 1)
+		storage.fail("CompleteRepair", agent.account, nil)
+	}, agent)
+
+	if repaired, err := w.store.RepairedAccounts(t.Context(), restoredAt); err != nil || len(repaired) != 1 {
+		t.Errorf("got the repaired accounts %v and %v", repaired, err)
 	}
 }

@@ -93,6 +93,18 @@ func TestDynamicAccounts_ExcludeAgentsLimitedToOwnAccounts(t *testing.T) {
 	}
 }
 
+// A token that becomes shared must lose its dynamic accounts, which only a new session decides.
+func TestSession_ReconnectsAfterTokenBecomesShared(t *testing.T) {
+	t.Parallel()
+	w, _ := newDynamicFixture(t)
+	a := w.connect("i", "a")
+	a.awaitAttached("a")
+
+	w.bindAllAccounts.Store(true)
+	w.service.ReevaluateAccounts()
+	a.awaitFrame("a drain", func(f *linkv1.SessionDown) bool { return f.GetDrain() != nil })
+}
+
 func TestDynamicAccounts_FollowSession(t *testing.T) {
 	t.Parallel()
 	w, d := newDynamicFixture(t)

@@ -47,11 +47,11 @@ const checkInterval = 200 * time.Millisecond
 // sleepThroughChecks sleeps for several check intervals, so that a test can verify that the checks change nothing.
 func (w *fixture) sleepThroughChecks() { time.Sleep(5 * checkInterval) }
 
-// sharedTokenAccount is the only account whose policy binds it to an agent's key.
+// sharedTokenAccount is by default the only account whose policy binds it to an agent's key.
 const sharedTokenAccount = "edge"
 
-func policyFor(account string) accounts.Policy {
-	if account != sharedTokenAccount {
+func (w *fixture) policyFor(account string) accounts.Policy {
+	if account != sharedTokenAccount && !w.bindAllAccounts.Load() {
 		return accounts.Policy{}
 	}
 	return accounts.Policy{ReplaceAfter: time.Hour}
@@ -61,6 +61,8 @@ func policyFor(account string) accounts.Policy {
 type fixture struct {
 	// notifyRemovals notifies sessions of removed and released accounts, as a real bridge does.
 	notifyRemovals atomic.Bool
+	// bindAllAccounts gives every account the policy of sharedTokenAccount.
+	bindAllAccounts atomic.Bool
 
 	t         *testing.T
 	db        *storetest.DB
@@ -104,7 +106,7 @@ func newFixtureWith(t *testing.T, d *storetest.DB, name string, cacheOpts cache.
 	w.directory = directory.New(directory.Options{Store: s, BridgeName: name, Version: "1", Log: log})
 	w.registry = accounts.New(accounts.Options{Store: s, Directory: w.directory, Cache: writer,
 		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters", Log: log,
-		LoadGroups: loadProdGroup, CachedGroups: prodGroups, PolicyFor: policyFor,
+		LoadGroups: loadProdGroup, CachedGroups: prodGroups, PolicyFor: w.policyFor,
 		GroupNames: func() []string { return nil }})
 	w.tokens = identity.NewTokenManager(s, log)
 	history := operations.NewHistory(s, name, time.Hour, log)

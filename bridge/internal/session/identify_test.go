@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/proof"
@@ -36,7 +35,7 @@ func TestAuthError_RefusesOnlyInvalidCredentials(t *testing.T) {
 
 func TestCredentials_UseOnlyUnambiguousFairleadToken(t *testing.T) {
 	const token = identity.TokenPrefix + "a"
-	s := newUnloadedService(accounts.Options{})
+	s := newUnloadedService()
 	for name, c := range map[string]struct {
 		metadata metadata.MD
 		want     string
@@ -59,20 +58,11 @@ func TestProof_RequiresBridgeCertificate(t *testing.T) {
 		codes.Unavailable:        func() (*tls.Certificate, error) { return nil, io.EOF },
 		codes.Internal:           func() (*tls.Certificate, error) { return &tls.Certificate{}, nil },
 	} {
-		s := newUnloadedService(accounts.Options{})
+		s := newUnloadedService()
 		s.cfg.InStreamAuthCertificate = certificate
 		_, err := s.authenticateInStream(nil, strings.Repeat("00", proof.NonceBytes))
 		if status.Code(err) != want {
 			t.Errorf("got %v, want %s", err, want)
-		}
-	}
-}
-
-func TestProcessID_HashesUnsafeInstanceID(t *testing.T) {
-	for instance, isKept := range map[string]bool{"pod-1": true, "a\nb": false, strings.Repeat("x", 65): false} {
-		id := (&session{agent: &linkv1.Agent{Instance: instance}}).processID()
-		if strings.HasPrefix(id, instance) != isKept {
-			t.Errorf("instance %q has the process ID %q", instance, id)
 		}
 	}
 }

@@ -198,21 +198,3 @@ func TestLoss_RepairEndsDespiteUnlistableKind(t *testing.T) {
 
 	f.expectRepair("a loss in the fleet", func() { must.NoError(t, f.store.MarkAllRowsLost(t.Context())) }, agent)
 }
-
-func TestLoss_IsRepairedDespiteFailedWrite(t *testing.T) {
-	t.Parallel()
-	w, storage := newFaultyFixture(t, func(c *session.Config) {
-		c.DatabaseMarks, c.ApplicationCheckInterval = fakeMarks{}, checkInterval
-	})
-	agent := joinAccounts(w, "a", 1).agents[0]
-	storage.fail("CompleteRepair", agent.account, errInjected)
-	w.expectRepair("a failed write", func() {
-		must.NoError(t, w.store.MarkAllRowsLost(t.Context()))
-		storage.awaitFailures(t, "CompleteRepair", agent.account, 1)
-		storage.fail("CompleteRepair", agent.account, nil)
-	}, agent)
-
-	if lost, err := w.store.AccountsWithLostRows(t.Context()); err != nil || len(lost) > 0 {
-		t.Errorf("got the pending accounts %v and %v after the repair", lost, err)
-	}
-}

@@ -95,6 +95,12 @@ func testManagerLosesAccountToForeignGroup(t *testing.T, d *storetest.DB) {
 	a.awaitFrame("the rejection", func(f *linkv1.SessionDown) bool {
 		return f.GetVerdict() != nil && !f.GetVerdict().GetAccepted()
 	})
+
+	// The rejected declaration is kept, and is accepted after the account is removed.
+	w.notifyRemovals.Store(true)
+	_, _, err = w.registry.Remove(t.Context(), "shop")
+	must.NoError(t, err)
+	a.awaitAttached("shop")
 }
 
 func TestRemoval_RemovesAccountDroppedByAllReplicas(t *testing.T) {
@@ -282,11 +288,11 @@ func TestRemoval_DelayedCheckRemovesOnlyUnservedAccounts(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, storetest.Migrated(t), "b", cache.Options{})
 	a := w.connect("i", "served", "unserved")
-	a.awaitAttached("unserved")
-	a.mustSend(declarationFrame("served"))
-	w.waitFor("only one account is served", func() bool {
-		return len(w.directory.LocalSessions("served")) == 1 && len(w.directory.LocalSessions("unserved")) == 0
+	w.waitFor("both accounts are served", func() bool {
+		return w.directory.IsServed("served") && w.directory.IsServed("unserved")
 	})
+	a.mustSend(declarationFrame("served"))
+	w.waitFor("an account is withdrawn", func() bool { return !w.directory.IsServed("unserved") })
 
 	w.db.Exec(t, "RENAME TABLE fairlead_session TO away")
 	w.service.RemoveAccountsWithoutAgent(t.Context(), "served", "unserved")

@@ -21,8 +21,8 @@ import (
 )
 
 // newUnloadedService returns a service without a database, whose registry has not loaded its accounts.
-func newUnloadedService(opts accounts.Options) *Service {
-	return New(Config{Accounts: accounts.New(opts), Log: slog.New(slog.DiscardHandler)})
+func newUnloadedService() *Service {
+	return New(Config{Accounts: accounts.New(accounts.Options{}), Log: slog.New(slog.DiscardHandler)})
 }
 
 // newIdleSession returns a welcomed session without streams. Its workers are stopped, so its queues keep their items.
@@ -44,7 +44,7 @@ func newIdleSession(t *testing.T, s *Service, id identity.Identity) *session {
 }
 
 func TestUnloadedRegistry_IsNotEmpty(t *testing.T) {
-	s := newUnloadedService(accounts.Options{})
+	s := newUnloadedService()
 	if !s.needsAgent("a") || !s.mayBeServed("a") {
 		t.Errorf("needsAgent is %t and mayBeServed is %t, want both", s.needsAgent("a"), s.mayBeServed("a"))
 	}
@@ -56,22 +56,8 @@ func TestUnloadedRegistry_IsNotEmpty(t *testing.T) {
 	}
 }
 
-func TestSession_ReconnectsAfterReplacementPolicyChanges(t *testing.T) {
-	s := newUnloadedService(accounts.Options{PolicyFor: func(string) accounts.Policy {
-		return accounts.Policy{ReplaceAfter: time.Hour}
-	}})
-	for _, wasShared := range []bool{false, true} {
-		sess := newIdleSession(t, s, identity.Identity{Patterns: []string{"a"}})
-		sess.isIdentityShared = wasShared
-		sess.reconnectIfPolicyChanged()
-		if isDrained := sess.stateMachine.NextSession().GetDrain() != nil; isDrained == wasShared {
-			t.Errorf("the identity was shared: %t; the session is drained: %t", wasShared, isDrained)
-		}
-	}
-}
-
 func TestSession_LimitsQueuedEvents(t *testing.T) {
-	sess := newIdleSession(t, newUnloadedService(accounts.Options{}), identity.Identity{})
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
 	for range maxPendingEvents + 1 {
 		sess.handleSessionFrame(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{}}})
 		sess.handleInventoryFrame(&linkv1.InventoryUp{Account: "undeclared"})
@@ -81,8 +67,19 @@ func TestSession_LimitsQueuedEvents(t *testing.T) {
 	}
 }
 
+func TestSession_SurvivesUnexpectedFrames(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
+	sess.handleSessionFrame(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{}}})
+	if sess.hangup != nil {
+		t.Errorf("metrics that are disabled ended the session: %v", sess.hangup)
+	}
+	if _, err := decompressFrame("", nil, 1); err == nil {
+		t.Error("a compressed frame was accepted on a stream without compression")
+	}
+}
+
 func TestProblemReport_IsLimited(t *testing.T) {
-	sess := newIdleSession(t, newUnloadedService(accounts.Options{}), identity.Identity{Patterns: []string{"*"}})
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{Patterns: []string{"*"}})
 	long := &linkv1.Problem{Message: strings.Repeat("x", 2*link.MaxProblemLength)}
 	sess.receiveProblemReport(&linkv1.ProblemReport{
 		Problems: slices.Repeat([]*linkv1.Problem{long}, link.MaxReportedProblems+1)})
@@ -98,7 +95,7 @@ func TestProblemReport_IsLimited(t *testing.T) {
 }
 
 func TestSession_LimitsPendingSessions(t *testing.T) {
-	s := newUnloadedService(accounts.Options{})
+	s := newUnloadedService()
 	addUntilBusy := func(token string) (added []*session) {
 		for range maxPendingSessions + 1 {
 			sess := &session{service: s, secret: newSecret(), identity: identity.Identity{Name: token}}
@@ -125,7 +122,7 @@ func TestSession_LimitsPendingSessions(t *testing.T) {
 
 // The bridge reports a repaired account as complete, so no row group may be left to compare.
 func TestRepair_EndsOnlyAfterEveryRowGroupMatches(t *testing.T) {
-	s := newUnloadedService(accounts.Options{})
+	s := newUnloadedService()
 	const applications = string(cats.Applications)
 	for name, c := range map[string]struct {
 		inSync map[string]bool
