@@ -196,6 +196,10 @@ func testDeletesPolledRows(t *testing.T, d *storetest.DB) {
 		return d.CountRows(t, "cats_v1_"+typ, "agent LIKE 'a/%' AND (agent <> ? OR id LIKE '%:of-stock')", coreCachingAgent)
 	}
 	w.waitFor("the rows of polled deployments have gone", func() bool { return foreign("deployment") == 0 })
+	for range 2 { // Only the periodic scan finds these rows, and that scan also finds the pods.
+		insertPolledRow(t, d, "a", "KubernetesCoreCachingAgent[1/2]", "deployment", "of-stock")
+		w.waitFor("the scan has deleted a polled deployment", func() bool { return foreign("deployment") == 0 })
+	}
 	if n := foreign("pod"); n != 5 {
 		t.Errorf("%d rows of polled pods are left of 5, although their snapshot is not complete", n)
 	}

@@ -239,6 +239,9 @@ func testNewSessionReplacesOld(t *testing.T, d *storetest.DB) {
 		entry, _ := w.registry.Get("a")
 		return len(w.service.Sessions()) == 1 && len(entry.LocalSessionIDs) == 1
 	})
+	if n := w.rejectionCount(t, "process"); n != 0 {
+		t.Errorf("%v sessions of the process count as instance ID conflicts", n)
+	}
 }
 
 func testRevocationEndsSession(t *testing.T, d *storetest.DB) {
