@@ -14,14 +14,19 @@ import (
 
 // recordingMarks issues a new mark on each call, and records the marks that agents return.
 type recordingMarks struct {
-	issued      atomic.Uint32
-	lastRestore atomic.Int64
-	returned    chan string
+	issued       atomic.Uint32
+	lastRestore  atomic.Int64
+	restoreReads atomic.Int64
+	returned     chan string
 }
 
 func (m *recordingMarks) Current() []byte    { return []byte{byte(m.issued.Add(1))} }
 func (m *recordingMarks) Return(mark []byte) { m.returned <- string(mark) }
-func (m *recordingMarks) LastRestore() int64 { return m.lastRestore.Load() }
+
+func (m *recordingMarks) LastRestore() int64 {
+	m.restoreReads.Add(1)
+	return m.lastRestore.Load()
+}
 
 // An agent's mark is the evidence of a database restore, so the bridge must read it before replacing it.
 func TestDatabaseMark_IsReplacedOnlyAfterHello(t *testing.T) {
@@ -71,6 +76,9 @@ func TestRestore_IsRepairedDespiteFailedWrite(t *testing.T) {
 		c.CacheCheckInterval, c.ApplicationCheckInterval = time.Hour, time.Hour
 	})
 	agent := joinAccounts(w, "a", 1).agents[0]
+	reads := marks.restoreReads.Load()
+	w.waitFor("a round of repairs has handled the attach", func() bool { return marks.restoreReads.Load() >= reads+2 })
+
 	storage.fail("CompleteRepair", agent.account, errInjected)
 	const restoredAt = 1000
 	w.expectRepair("a restore", func() {
