@@ -47,11 +47,11 @@ const checkInterval = 200 * time.Millisecond
 // sleepThroughChecks sleeps for several check intervals, so that a test can verify that the checks change nothing.
 func (w *fixture) sleepThroughChecks() { time.Sleep(5 * checkInterval) }
 
-// sharedTokenAccount is the only account whose policy binds it to an agent's key.
+// sharedTokenAccount is by default the only account whose policy binds it to an agent's key.
 const sharedTokenAccount = "edge"
 
-func policyFor(account string) accounts.Policy {
-	if account != sharedTokenAccount {
+func (w *fixture) policyFor(account string) accounts.Policy {
+	if account != sharedTokenAccount && !w.bindAllAccounts.Load() {
 		return accounts.Policy{}
 	}
 	return accounts.Policy{ReplaceAfter: time.Hour}
@@ -61,6 +61,8 @@ func policyFor(account string) accounts.Policy {
 type fixture struct {
 	// notifyRemovals notifies sessions of removed and released accounts, as a real bridge does.
 	notifyRemovals atomic.Bool
+	// bindAllAccounts gives every account the policy of sharedTokenAccount.
+	bindAllAccounts atomic.Bool
 
 	t         *testing.T
 	db        *storetest.DB
@@ -81,6 +83,8 @@ type fixture struct {
 	token, tokenID string
 	// openAuthenticated opens a session stream with the current credentials, which default to token.
 	openAuthenticated func() *fakeAgent
+	// metadata is added to the sessions that request a challenge.
+	metadata metadata.MD
 }
 
 func newFixture(t *testing.T, d *storetest.DB, name string, cacheOpts cache.Options) *fixture {
@@ -102,7 +106,7 @@ func newFixtureWith(t *testing.T, d *storetest.DB, name string, cacheOpts cache.
 	w.directory = directory.New(directory.Options{Store: s, BridgeName: name, Version: "1", Log: log})
 	w.registry = accounts.New(accounts.Options{Store: s, Directory: w.directory, Cache: writer,
 		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters", Log: log,
-		LoadGroups: loadProdGroup, CachedGroups: prodGroups, PolicyFor: policyFor,
+		LoadGroups: loadProdGroup, CachedGroups: prodGroups, PolicyFor: w.policyFor,
 		GroupNames: func() []string { return nil }})
 	w.tokens = identity.NewTokenManager(s, log)
 	history := operations.NewHistory(s, name, time.Hour, log)
@@ -202,6 +206,8 @@ type fakeAgent struct {
 	down   chan *linkv1.SessionDown
 	// sendMu serializes sends.
 	sendMu sync.Mutex
+	// lastHeartbeat is the number of the last heartbeat that was sent.
+	lastHeartbeat atomic.Uint64
 	// err is the final error of the session stream. Read it only after down is closed.
 	err        error
 	disconnect context.CancelFunc
@@ -266,9 +272,21 @@ func (a *fakeAgent) sendHeartbeats() {
 			return
 		case <-ticker.C:
 			// The stream may be closing.
-			_ = a.send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{}}})
+			_ = a.send(heartbeatFrame(a.lastHeartbeat.Add(1)))
 		}
 	}
+}
+
+// awaitHeartbeatReply returns when the bridge has handled the session frames sent so far, and their replies were read.
+func (a *fakeAgent) awaitHeartbeatReply() {
+	a.t.Helper()
+	number := a.lastHeartbeat.Add(1)
+	a.mustSend(heartbeatFrame(number))
+	a.awaitFrame("the heartbeat", func(f *linkv1.SessionDown) bool { return f.GetHeartbeat().GetNumber() >= number })
+}
+
+func heartbeatFrame(number uint64) *linkv1.SessionUp {
+	return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{Number: number}}}
 }
 
 func helloFrame(instance string, resumes []*linkv1.Resume, names ...string) *linkv1.SessionUp {
