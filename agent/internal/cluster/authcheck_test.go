@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,18 +21,7 @@ import (
 // the server.
 func newFakeKubeFixture(t *testing.T) (*fixture, *fakekube.Cluster, *credentials.ClusterAccess) {
 	t.Helper()
-	fake := fakekube.Start(t).Add("c")
-	if err := fake.Put("configmaps", "default", "c", []byte(`{"data":{}}`)); err != nil {
-		t.Fatal(err)
-	}
-	kubeconfig, err := fake.Kubeconfig()
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(t.TempDir(), "kubeconfig")
-	if err := os.WriteFile(file, kubeconfig, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	fake, file := startFakeKube(t)
 	f := newFixture(t, file, nil)
 	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "pod"}})
 	access, err := loadAccess(config.Account{KubeconfigFile: file})
@@ -239,6 +226,39 @@ func TestUnauthorizedMessage_NamesExpiryAndFix(t *testing.T) {
 		transport := &credentialedTransport{server: "prod", access: access}
 		if got := transport.unauthorizedMessage(time.Unix(61, 0)); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestAuthCheck_ReportsDenialOnlyAfterKindIsForbidden(t *testing.T) {
+	t.Parallel()
+	for want, namespaces := range map[reasoncode.Code][]string{
+		reasoncode.Forbidden: nil, reasoncode.NamespaceForbidden: {"default"},
+	} {
+		f, _, proxy := newProxiedFakeFixture(t, namespaces...)
+		if problem, err := f.cluster.checkCredentials(t.Context()); problem.code != "" || err != nil {
+			t.Errorf("before discovery: got %v and %v", problem, err)
+		}
+
+		w := f.newKindWatch("cm")
+		w.state.setProbeTarget(w.mapping, w.namespaces)
+		w.state.setLastSyncedListWatcher(&listWatcher{})
+		proxy.failPaths(http.StatusForbidden, "/configmaps")
+		if problem, err := f.cluster.checkCredentials(t.Context()); problem.code != want || err != nil {
+			t.Errorf("got %v and %v, want %s", problem, err, want)
+		}
+	}
+}
+
+// A conclusive result would clear or replace the account's problem.
+func TestAuthCheck_IsInconclusiveIfRequestFails(t *testing.T) {
+	t.Parallel()
+	f, _, proxy := newProxiedFakeFixture(t, "default")
+	f.runUntilLive()
+	for _, path := range []string{"/api", "/configmaps"} {
+		proxy.failPaths(http.StatusInternalServerError, path)
+		if problem, err := f.cluster.checkCredentials(t.Context()); err == nil {
+			t.Errorf("%s fails: got %v and no error", path, problem)
 		}
 	}
 }

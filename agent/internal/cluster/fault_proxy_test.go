@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv/fakekube"
 	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
@@ -164,4 +168,43 @@ func isFirstPage(q url.Values) bool    { return q.Get("limit") != "" && q.Get("c
 
 func fixedResponse(status int, body string) func(url.Values) (int, string) {
 	return func(url.Values) (int, string) { return status, body }
+}
+
+// startFakeKube starts a fake API server that has the ConfigMap default/c.
+func startFakeKube(t *testing.T) (fake *fakekube.Cluster, kubeconfig string) {
+	t.Helper()
+	fake = fakekube.Start(t).Add("c")
+	must.NoError(t, fake.Put("configmaps", "default", "c", []byte(`{"data":{}}`)))
+	content, err := fake.Kubeconfig()
+	must.NoError(t, err)
+	kubeconfig = filepath.Join(t.TempDir(), "kubeconfig")
+	must.NoError(t, os.WriteFile(kubeconfig, content, 0o600))
+	return fake, kubeconfig
+}
+
+// newProxiedFakeFixture returns a fixture that caches the ConfigMaps of a fake API server through a faultProxy. If
+// namespaces are given, the account is limited to them.
+func newProxiedFakeFixture(t *testing.T, namespaces ...string) (*fixture, *fakekube.Cluster, *faultProxy) {
+	t.Helper()
+	fake, kubeconfig := startFakeKube(t)
+	proxy, useProxy := startFaultProxy(t, kubeconfig)
+	f := newFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
+		useProxy(a, k)
+		a.Namespaces = namespaces
+		a.OnlyNamespaced = len(namespaces) > 0
+	})
+	return f, fake, proxy
+}
+
+// failPaths responds with an API server's error to the requests whose path ends in one of suffixes.
+func (m *faultProxy) failPaths(status int, suffixes ...string) {
+	m.rejectPaths(func(path string) bool {
+		return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(path, suffix) })
+	}, status, failureStatus(status, "", "injected"))
+}
+
+func (f *fixture) runUntilLive() {
+	f.t.Helper()
+	f.run()
+	f.eventually("ConfigMaps are live", func() bool { return f.sink.isLive("configMap") })
 }

@@ -267,10 +267,13 @@ func newFixture(t *testing.T, kubeconfig string, configure func(*config.Account,
 	return f
 }
 
-func (f *fixture) run() {
+func (f *fixture) run() { f.runWithSink(f.sink) }
+
+// runWithSink is like run, for a sink that wraps f.sink.
+func (f *fixture) runWithSink(sink Sink) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- f.cluster.Run(ctx, f.sink) }()
+	go func() { done <- f.cluster.Run(ctx, sink) }()
 	f.t.Cleanup(func() {
 		cancel()
 		select {
