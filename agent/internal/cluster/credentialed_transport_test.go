@@ -21,7 +21,9 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 // newTokenEchoServer starts a TLS server that responds with the request's bearer token, or with 401 if the token is
@@ -359,6 +361,43 @@ func TestUnauthorized_RepeatsRequestOnceWithNewCredentials(t *testing.T) {
 					t.Errorf("got status %d after %d requests, want %d after 2", response.StatusCode, n, want)
 				}
 			})
+		}
+	}
+}
+
+func TestCredentialedTransport_RepeatsWriteOnlyAfterUnauthorized(t *testing.T) {
+	t.Parallel()
+	invariant.AtMostOnce(t)
+	for name, test := range map[string]struct {
+		status, wantRequests int
+		err                  error
+		isStreamed           bool
+	}{
+		"unauthorized":               {status: http.StatusUnauthorized, wantRequests: 2},
+		"unauthorized streamed body": {status: http.StatusUnauthorized, isStreamed: true, wantRequests: 1},
+		"forbidden":                  {status: http.StatusForbidden, wantRequests: 1},
+		"server error":               {status: http.StatusInternalServerError, wantRequests: 1},
+		"closed connection":          {err: net.ErrClosed, wantRequests: 1},
+	} {
+		requests := 0
+		access := newAccess("https://"+unreachable.Address(t), nil, "token")
+		access.RESTConfig.Wrap(func(http.RoundTripper) http.RoundTripper {
+			return roundTripperFunc(func(*http.Request) (*http.Response, error) {
+				requests++
+				if test.err != nil {
+					return nil, test.err
+				}
+				return &http.Response{StatusCode: test.status, Body: http.NoBody}, nil
+			})
+		})
+		var body io.Reader = strings.NewReader("manifest")
+		if test.isStreamed {
+			body = io.NopCloser(body)
+		}
+
+		status, _, err := sendWrite(t, newTestCluster(t, config.Account{}, Options{Access: access}), body)
+		if status != test.status || !errors.Is(err, test.err) || requests != test.wantRequests {
+			t.Errorf("%s: got %d and %v after %d requests", name, status, err, requests)
 		}
 	}
 }

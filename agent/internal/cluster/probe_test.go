@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"k8s.io/client-go/rest"
@@ -31,6 +33,7 @@ func TestProbe_ReturnsReasonCode(t *testing.T) {
 	for want, restConfig := range map[reasoncode.Code]*rest.Config{
 		reasoncode.Unauthorized: {Host: unauthorized.URL, TLSClientConfig: insecure},
 		reasoncode.Forbidden:    {Host: forbidden.URL, TLSClientConfig: insecure},
+		reasoncode.ServerError:  {Host: startFake(http.StatusInternalServerError).URL, TLSClientConfig: insecure},
 		reasoncode.TLSFailed:    {Host: forbidden.URL},
 		reasoncode.Unreachable:  {Host: "https://" + unreachable.Address(t) + "/401/credentials"},
 		reasoncode.CredentialsUnavailable: {Host: forbidden.URL, TLSClientConfig: insecure,
@@ -42,5 +45,30 @@ func TestProbe_ReturnsReasonCode(t *testing.T) {
 		if got := reasoncode.FromError(err); got != want {
 			t.Errorf("got %q for the error %v, want %q", got, err, want)
 		}
+	}
+}
+
+// An identity without a UID would match every cluster that has the same CA or address.
+func TestProbeIdentity_FailsIfUIDIsUnknown(t *testing.T) {
+	t.Parallel()
+	server := startUIDServer(t)
+	host := "host:" + server.URL
+	for uid, want := range map[string][]string{"a": {host, "uid:a"}, "forbidden": {host}, "throttled": nil} {
+		server.uid.Store(uid)
+		got, err := ProbeIdentity(t.Context(), config.Account{}, Options{Access: newAccess(server.URL, nil, "token")})
+		if !slices.Equal(got, want) || (reasoncode.FromError(err) != "") != (want == nil) {
+			t.Errorf("%s: got %v and %v, want %v", uid, got, err, want)
+		}
+	}
+}
+
+func TestProbe_FailsWithoutKubeconfig(t *testing.T) {
+	t.Parallel()
+	account := config.Account{KubeconfigFile: filepath.Join(t.TempDir(), "missing")}
+	if err := Probe(t.Context(), account, Options{}); err == nil {
+		t.Error("Probe succeeded")
+	}
+	if _, err := ProbeIdentity(t.Context(), account, Options{}); err == nil {
+		t.Error("ProbeIdentity succeeded")
 	}
 }
