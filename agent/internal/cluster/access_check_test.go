@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -10,10 +11,12 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+	"google.golang.org/protobuf/proto"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/internal/accessreport"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -184,5 +187,96 @@ func TestAccessCheck_IgnoresBriefDenial(t *testing.T) {
 	must.NoError(t, err)
 	if scopes := report.GetScopes(); len(scopes) != 1 || scopes[0].GetResults() != "AAAAAAAAAA" {
 		t.Errorf("got %v, want no denial", scopes)
+	}
+}
+
+// newFakeChecker returns the checker of an account on a fake API server, which offers no access reviews.
+func newFakeChecker(t *testing.T, namespaces ...string) (*accessChecker, *faultProxy) {
+	f, _, proxy := newProxiedFakeFixture(t, namespaces...)
+	c := f.cluster
+	c.limits.accessCheckLimiter.SetLimit(rate.Inf)
+	c.neededPermissions.Store(&[]permission{{verb: "patch", resource: "pods"}})
+	client, err := c.newAccessClient(t.Context())
+	must.NoError(t, err)
+	return &accessChecker{cluster: c, client: client}, proxy
+}
+
+func TestAccessCheck_ReportsNoResultThatItCouldNotRead(t *testing.T) {
+	t.Parallel()
+	checker, proxy := newFakeChecker(t, "default")
+	want := &linkv1.AccessReport{Permissions: []string{"patch pods"}}
+	for _, status := range []int{http.StatusForbidden, http.StatusNotFound} {
+		proxy.rejectPaths(func(string) bool { return true }, status, "<html>gateway</html>")
+		if report, err := checker.check(t.Context()); err != nil || !proto.Equal(report, want) {
+			t.Errorf("status %d: got %v and %v, want no missing namespace and no denial", status, report, err)
+		}
+	}
+}
+
+func TestAccessCheck_PublishesOnlyLastingFailure(t *testing.T) {
+	t.Parallel()
+	checker, proxy := newFakeChecker(t, "default")
+	checker.cluster.timing.accessFailureDelay = time.Hour
+	for i, step := range []struct {
+		status  int
+		elapsed time.Duration
+		want    reasoncode.Code
+	}{
+		{status: http.StatusInternalServerError},
+		{status: http.StatusInternalServerError},
+		{status: http.StatusUnauthorized, elapsed: time.Hour}, // The check of the credentials reports a 401.
+		{status: http.StatusTooManyRequests},
+		{status: http.StatusTooManyRequests, elapsed: time.Hour, want: reasoncode.Throttled},
+		{status: http.StatusInternalServerError, want: reasoncode.Throttled},
+	} {
+		proxy.failPaths(step.status, "")
+		checker.failingSince = checker.failingSince.Add(-step.elapsed)
+		checker.checkAndPublish(t.Context())
+		report := checker.cluster.infoCollector.snapshot().GetAccess()
+		if report.GetFailureCode() != string(step.want) || report.GetPending() != (step.want == "") {
+			t.Errorf("step %d: got %v", i, report)
+		}
+	}
+	if len(checker.cluster.connection.transports.authCheckRequests) == 0 {
+		t.Error("the 401 did not start a check of the credentials")
+	}
+}
+
+func TestAccessCheck_ReportsLostBindingOnlyInExistingNamespace(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		// status is the response to a request for the namespace. want is empty if the check must fail.
+		status int
+		want   string
+	}{
+		"exists":      {http.StatusOK, "D"},
+		"deleted":     {http.StatusNotFound, "-"},
+		"forbidden":   {http.StatusForbidden, "D"},
+		"unavailable": {http.StatusInternalServerError, ""},
+	} {
+		checker, proxy := newFakeChecker(t)
+		proxy.pathHandler.Store(new(func(w http.ResponseWriter, path string) bool {
+			w.Header().Set("Content-Type", "application/json")
+			if !strings.HasSuffix(path, "/shop") || test.status == http.StatusOK {
+				fmt.Fprint(w, `{}`)
+				return true
+			}
+			w.WriteHeader(test.status)
+			fmt.Fprint(w, failureStatus(test.status, "", name))
+			return true
+		}))
+		if _, err := checker.check(t.Context()); !errors.Is(err, errNamespacesPending) {
+			t.Fatalf("got %v before the namespaces were listed", err)
+		}
+
+		info := checker.cluster.infoCollector
+		info.namespaces = []string{"shop"}
+		clear(info.pendingFields)
+		checker.reviewer.published = accessreport.Results{"shop": "A"}
+		checker.reviewer.boundNamespaces = map[string]bool{"shop": true}
+		report, err := checker.check(t.Context())
+		if got := accessreport.ParseResults(report)["shop"]; got != test.want || (err != nil) != (test.want == "") {
+			t.Errorf("%s: got %q and %v, want %q", name, got, err, test.want)
+		}
 	}
 }
