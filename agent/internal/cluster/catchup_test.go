@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -155,5 +156,46 @@ func TestCatchUpWait_SharesTimeoutAmongQueuedKinds(t *testing.T) {
 	}
 	if first := catchUpWait(timeout, 0); first != timeout || elapsed != 2*timeout {
 		t.Errorf("the first idle kind waits %s, and 11 wait %s; want %s and %s", first, elapsed, timeout, 2*timeout)
+	}
+}
+
+func TestCatchUp_FailsIfCanceledBeforeKindIsCurrent(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for name, prepare := range map[string]func(*Cluster){
+		"waits for discovery": func(*Cluster) {},
+		"waits for a list":    func(c *Cluster) { c.watchedKinds = []cats.Type{"configMap"} },
+		"reads the revision": func(c *Cluster) {
+			c.watchedKinds = []cats.Type{"configMap"}
+			c.stateForKind("configMap").progress.markSynced(time.Now().Add(-time.Hour))
+		},
+	} {
+		f, _, _ := newFakeKubeFixture(t)
+		prepare(f.cluster)
+		if err := f.cluster.CatchUp(ctx, "configMap", time.Now()); !errors.Is(err, context.Canceled) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestHasReachedRevision_RequiresCompleteListAndEveryNamespace(t *testing.T) {
+	for _, test := range []struct {
+		reached, revision string
+		isListing, want   bool
+	}{
+		{reached: "10", revision: "10", want: true},
+		{reached: "9", revision: "10"},
+		{reached: "opaque", revision: "10"},
+		{reached: "10", revision: "opaque"},
+		{reached: "10", revision: "10", isListing: true},
+	} {
+		p := &syncProgress{revisions: map[string]string{"a": "20", "b": test.reached}}
+		if !test.isListing {
+			p.markSynced(time.Now())
+		}
+		if got := p.hasReachedRevision(test.revision); got != test.want {
+			t.Errorf("%+v: got %t", test, got)
+		}
 	}
 }

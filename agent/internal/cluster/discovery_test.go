@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -20,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
 // gadgetCRD is a CRD of the kind Gadget, in a group that belongs to one test.
@@ -255,5 +258,61 @@ func TestClusterInfo_KeepsCustomKindWhileItsDiscoveryFails(t *testing.T) {
 		if !hasKind() {
 			t.Fatal("the kind was removed from the cluster info")
 		}
+	}
+}
+
+func TestDiscovery_FailsUntilCoreAPIResponds(t *testing.T) {
+	t.Parallel()
+	f, _, proxy := newProxiedFakeFixture(t)
+	proxy.legacyDiscovery.Store(true)
+	cache := f.cluster.catalogCache
+	_, err := cache.get(t.Context())
+	must.NoError(t, err)
+
+	proxy.failPaths(http.StatusServiceUnavailable, "/api/v1")
+	cache.invalidate()
+	for attempt := range 2 {
+		if _, err := cache.get(t.Context()); err == nil {
+			t.Errorf("attempt %d returned an incomplete or outdated catalog", attempt)
+		}
+	}
+}
+
+func TestResolveKind_DoesNotReportKindAsUnknownIfDiscoveryFails(t *testing.T) {
+	t.Parallel()
+	f, fake, proxy := newProxiedFakeFixture(t)
+	fake.Define(fakekube.Resource{Group: "example.com", Version: "v1", Kind: "Gadget", Plural: "gadgets"})
+	proxy.failPaths(http.StatusInternalServerError, "/apis")
+	if _, err := f.cluster.Client(t.Context()).ResolveKind("pod"); !apierrors.IsInternalError(err) {
+		t.Errorf("without a catalog: got %v", err)
+	}
+	if _, err := f.cluster.Client(t.Context()).ToDiscoveryClient(); !apierrors.IsInternalError(err) {
+		t.Errorf("discovery client: got %v", err)
+	}
+	proxy.pathHandler.Store(nil)
+	_, err := f.cluster.catalogCache.get(t.Context())
+	must.NoError(t, err)
+
+	proxy.failPaths(http.StatusInternalServerError, "/apis")
+	client := f.cluster.Client(t.Context())
+	if _, err := client.ResolveKind("gadget"); err != nil {
+		t.Errorf("known kind: got %v", err)
+	}
+	if _, err := client.ResolveKind("widget"); !apierrors.IsInternalError(err) {
+		t.Errorf("other kind: got %v", err)
+	}
+}
+
+func TestIsServed_SeesChangesDuringOperation(t *testing.T) {
+	t.Parallel()
+	f, fake, _ := newFakeKubeFixture(t)
+	gadgets := schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "gadgets"}
+	client := f.cluster.Client(t.Context())
+	if _, err := client.resolver.ResourceFor(gadgets); !meta.IsNoMatchError(err) || client.IsServed(gadgets) {
+		t.Errorf("the kind is served before it is defined: %v", err)
+	}
+	fake.Define(fakekube.Resource{Group: "example.com", Version: "v1", Kind: "Gadget", Plural: "gadgets"})
+	if !client.IsServed(gadgets) {
+		t.Error("the new kind is not served")
 	}
 }

@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestLastSeenTime_SelectsTimestamp(t *testing.T) {
@@ -110,4 +114,15 @@ func TestQuota_KeepsFirstByNamespaceAndName(t *testing.T) {
 	if ok, gotEvicted := unlimited.admit("n/x"); !ok || gotEvicted != "" || newCacheQuota(0) != nil {
 		t.Error("an unlimited quota skipped a resource")
 	}
+}
+
+func TestEventExpiry_StopsIfRemovalFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newEventExpirer(eventCacheType, time.Hour)
+		e.track("default/e", map[string]any{"lastTimestamp": time.Now().Format(time.RFC3339)}, time.Now())
+		err := e.run(must.Context(t, 2*time.Hour), func(string) error { return errSinkFailed })
+		if !errors.Is(err, errSinkFailed) {
+			t.Errorf("got %v", err)
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -510,4 +511,51 @@ func TestCachingPolicy_KeepsFirstResources(t *testing.T) {
 	f.create(f.namespace, configMap("z"))
 	f.remove(f.namespace, "ConfigMap", "b")
 	f.eventually("a skipped resource fills the free slot", cacheEquals("a", "c", "d"))
+}
+
+// A list of watched kinds without the custom kinds would delete their rows.
+func TestCachePolicy_AllWaitsUntilCustomKindsAreKnown(t *testing.T) {
+	t.Parallel()
+	f, fake, _ := newFakeKubeFixture(t)
+	c := f.cluster
+	c.SetCachePolicy(&linkv1.CachePolicy{All: true})
+	withCRDs, err := c.catalogCache.refresh(t.Context(), time.Now())
+	must.NoError(t, err)
+	fake.Undefine(crdResource.Group, crdResource.Resource)
+	withoutCRDs, err := c.catalogCache.refresh(t.Context(), time.Now())
+	must.NoError(t, err)
+	failed, err := c.sharedState.getOrCreateCatalog(withoutCRDs.groups, withoutCRDs.resources,
+		map[string]bool{crdResource.Group: true})
+	must.NoError(t, err)
+
+	for name, test := range map[string]struct {
+		catalog                 *catalog
+		onlyNamespaced, isKnown bool
+	}{
+		"CRDs are not listed yet":  {catalog: withCRDs},
+		"discovery of CRDs fails":  {catalog: failed},
+		"CRDs are not served":      {catalog: withoutCRDs, isKnown: true},
+		"the account lists no CRD": {catalog: withCRDs, onlyNamespaced: true, isKnown: true},
+	} {
+		c.account.OnlyNamespaced = test.onlyNamespaced
+		if _, isKnown := c.candidateKinds(test.catalog); isKnown != test.isKnown {
+			t.Errorf("%s: the kinds are known: %t", name, isKnown)
+		}
+	}
+}
+
+func TestDiscovery_KeepsRunningWatchOfFailedGroup(t *testing.T) {
+	t.Parallel()
+	f, _, proxy := newProxiedFakeFixture(t, "default")
+	f.cluster.account.Kinds = nil
+	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "deployment"}})
+	proxy.legacyDiscovery.Store(true)
+	f.run()
+	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "deployment") })
+
+	proxy.failPaths(http.StatusServiceUnavailable, "/apis/apps/v1")
+	must.NoError(t, f.cluster.rediscoverKinds(must.Context(t, time.Minute), time.Now()))
+	if kinds := f.watchedKinds(); !slices.Contains(kinds, "deployment") || !f.sink.isLive("deployment") {
+		t.Errorf("watches %v, and the drop reason is %q", kinds, f.dropReason("deployment"))
+	}
 }

@@ -68,6 +68,10 @@ func TestListFailure_ReportsCauseWithoutBlamingAPIServer(t *testing.T) {
 		"Timeout":        {http.StatusGatewayTimeout, "<html></html>", "timed out"},
 		"Throttled": {http.StatusTooManyRequests, failureStatus(429, "TooManyRequests", "later"),
 			"too many requests"},
+		"ServerError": {http.StatusInternalServerError, failureStatus(500, "InternalError", "etcd is full"),
+			"responds with an error"},
+		"StorageNotReady": {http.StatusTooManyRequests,
+			failureStatus(429, "TooManyRequests", "storage is (re)initializing"), "has not loaded"},
 		"TooLarge": {http.StatusOK, `{"items":[` + strings.Repeat(`{"a":`, 20_000), "too large"},
 	} {
 		t.Run(name, func(t *testing.T) {

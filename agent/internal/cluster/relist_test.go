@@ -2,11 +2,14 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -121,5 +124,33 @@ func TestRelist_ReportsForbiddenNamespaceOnce(t *testing.T) {
 			failures[0].GetNamespace() != deleted || failures[0].GetReason() != want {
 			t.Errorf("kind %q: got the failures %v, want one with the reason %q", kind, failures, want)
 		}
+	}
+}
+
+func TestRelist_ReportsFailedDiscovery(t *testing.T) {
+	t.Parallel()
+	f, _, _ := newFakeKubeFixture(t)
+	f.cluster.watchedKinds = []cats.Type{"Widget.down.example.com"} // A kind without discovery has no watch.
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	got := map[string]reasoncode.Code{}
+	for _, failure := range f.cluster.Relist(ctx, "") {
+		got[failure.GetType()] = reasoncode.Code(failure.GetReasonCode())
+	}
+	want := map[string]reasoncode.Code{"": reasoncode.APIUnavailable,
+		"Widget.down.example.com": reasoncode.APIUnavailable}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestRelist_ReportsRejectedCredentials(t *testing.T) {
+	t.Parallel()
+	f, _, proxy := newProxiedFakeFixture(t, "default")
+	f.runUntilLive()
+	proxy.failPaths(http.StatusUnauthorized, "")
+	failures := f.cluster.Relist(must.Context(t, time.Minute), "configMap")
+	if len(failures) != 1 || failures[0].GetReasonCode() != string(reasoncode.ListFailed) {
+		t.Errorf("got the failures %v", failures)
 	}
 }

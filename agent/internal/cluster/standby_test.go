@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -58,5 +60,28 @@ func TestSetStandby_StopsAndResumesWatches(t *testing.T) {
 	})
 	if f.sink.isLive("job") {
 		t.Error("jobs came back")
+	}
+}
+
+// A restart of the watch would restart the denial's grace period.
+func TestSetStandby_KeepsWatchOfForbiddenKind(t *testing.T) {
+	t.Parallel()
+	f, _, _ := newFakeKubeFixture(t)
+	f.cluster.stateForKind("secret").setState("forbidden", nil)
+	f.cluster.stateForKind("pod").recordList(0, []string{"default"}, 0)
+	r := &watchManager{cluster: f.cluster, sink: f.sink, watches: map[cats.Type]*watchHandle{}}
+	want := map[cats.Type]bool{"secret": false, "pod": false, "service": true}
+	kinds := map[cats.Type]*meta.RESTMapping{}
+	for kind := range want {
+		done := make(chan struct{})
+		r.watches[kind] = &watchHandle{cancel: func() { close(done) }, done: done}
+		kinds[kind] = nil
+	}
+
+	r.suspendKinds(kinds)
+	for kind, isSuspended := range want {
+		if r.watches[kind].suspended != isSuspended {
+			t.Errorf("%s is suspended: %t", kind, !isSuspended)
+		}
 	}
 }

@@ -350,3 +350,31 @@ func TestWatchCheck_SkipsWatchThatIsKnownToFail(t *testing.T) {
 		t.Errorf("the check sent %d lists to a throttling API server, or blamed a silent watch", added)
 	}
 }
+
+func TestWatchCheck_FailsIfListIsIncomplete(t *testing.T) {
+	t.Parallel()
+	f, _, proxy := newProxiedFakeFixture(t, "default")
+	f.runUntilLive()
+	for _, body := range []string{`{"items":[]}`, `{"metadata":{"resourceVersion":"7"},"items":[`} {
+		proxy.stubResponses(-1, isFirstPage, fixedResponse(http.StatusOK, body))
+		if outcome := f.check(listMode{pageSize: pageSize}); outcome.result != checkFailed {
+			t.Errorf("%s: got %+v", body, outcome)
+		}
+	}
+}
+
+// Nothing would ever clear the failure of a watch that has ended.
+func TestWatchCheck_KeepsNoFailureOfEndedWatch(t *testing.T) {
+	t.Parallel()
+	f, _, _ := newFakeKubeFixture(t)
+	w := f.newKindWatch("cm")
+	w.versionIndexes = newVersionIndexes(w.namespaces)
+	unregister := w.registerForChecks(t.Context(), "default", "1")
+	active := f.cluster.watchChecker.activeWatches()[0]
+	f.cluster.infoCollector.reportCheckFailure(active, context.DeadlineExceeded)
+	unregister()
+	f.cluster.infoCollector.reportCheckFailure(active, context.DeadlineExceeded)
+	if failures := f.cluster.Status().ListFailures; len(failures) > 0 {
+		t.Errorf("got %v", failures)
+	}
+}
