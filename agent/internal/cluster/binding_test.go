@@ -122,12 +122,13 @@ func TestBoundCluster_IsCheckedAgainIfClusterMayHaveChanged(t *testing.T) {
 		must.NoError(t, err)
 
 		current := c.connection.transports.current.Load()
-		current.lastUID.Load().readAt = time.Now().Add(-test.age)
+		lost := current.lostConnections.Load()
+		current.lastUID.Store(&uidReading{uid: "a", readAt: time.Now().Add(-test.age), lostConnections: lost})
 		server.uid.Store("b")
 		if test.losesConnection {
 			server.CloseClientConnections()
 			must.Eventually(t, time.Minute, "the client notices the loss", func() bool {
-				return current.lostConnections.Load() > 0
+				return current.lostConnections.Load() > lost
 			})
 		}
 		_, _, err = sendWrite(t, c, nil)

@@ -17,10 +17,13 @@ func TestClient_AppliesDryRunAndCallerOnlyToItsOperation(t *testing.T) {
 	t.Parallel()
 	f, _, proxy := newProxiedFakeFixture(t)
 	received := make(chan [2]string, 1)
+	proxy.mu.Lock()
 	proxy.configMapHandler = func(_ http.ResponseWriter, r *http.Request) bool {
 		received <- [2]string{r.URL.Query().Get("dryRun"), r.Header.Get("Impersonate-User")}
 		return true
 	}
+	proxy.mu.Unlock()
+
 	modified := f.cluster.Client(t.Context())
 	modified.EnableDryRun()
 	must.NoError(t, modified.SetCaller(&linkv1.Caller{User: "alice"}, config.Impersonation{Enabled: true}))

@@ -82,3 +82,21 @@ func TestCheckAccess_RequiresListAndWatch(t *testing.T) {
 		restore()
 	}
 }
+
+func TestIsEverythingForbidden_RequiresTwoKindsThatWereSynced(t *testing.T) {
+	t.Parallel()
+	for _, synced := range [][]string{{"cm"}, {"pod"}, {"cm", "pod"}} {
+		f, _, proxy := newProxiedFakeFixture(t, "default")
+		watches := map[string]*kindWatch{"cm": f.newKindWatch("cm"), "pod": f.newKindWatch("pod")}
+		for _, kind := range synced {
+			w := watches[kind]
+			w.state.setProbeTarget(w.mapping, w.namespaces)
+			w.state.setLastSyncedListWatcher(&listWatcher{})
+		}
+
+		proxy.failPaths(http.StatusForbidden, "")
+		if got := watches["cm"].isEverythingForbidden(t.Context()); got != (len(synced) == 2) {
+			t.Errorf("%v were synced: got %t", synced, got)
+		}
+	}
+}

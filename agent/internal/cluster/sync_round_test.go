@@ -73,3 +73,17 @@ func TestSyncRound_EndsWithDenialOnlyIfEveryNamespaceIsForbidden(t *testing.T) {
 		}
 	}
 }
+
+func TestSyncRound_IsLiveOnlyIfNoNamespaceHasStaleRows(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[failureCause]string{causeServerError: "waiting", causeOmitted: "live"} {
+		f, _, _ := newFakeKubeFixture(t)
+		r := &syncRound{kindWatch: f.newKindWatch("cm"), synced: true}
+		r.state.setState("waiting", io.EOF)
+		r.reportFailure("other", cause, io.EOF)
+		r.markRecovered("default")
+		if got := r.state.snapshot().State; got != want {
+			t.Errorf("%s in another namespace: got %s, want %s", cause, got, want)
+		}
+	}
+}
