@@ -363,6 +363,18 @@ func TestWatchCheck_FailsIfListIsIncomplete(t *testing.T) {
 	}
 }
 
+func TestWatchCheck_DoesNotBlameWatchThatStartedToFail(t *testing.T) {
+	t.Parallel()
+	f, _, _ := newFakeKubeFixture(t)
+	w := f.newKindWatch("cm")
+	w.versionIndexes = newVersionIndexes(w.namespaces)
+	defer w.registerForChecks(t.Context(), "default", "1")()
+	w.reportFailure("default", causeTimeout, context.DeadlineExceeded)
+	if outcome := f.check(listMode{pageSize: pageSize}); outcome.result != checkPostponed {
+		t.Errorf("got %+v", outcome)
+	}
+}
+
 // Nothing would ever clear the failure of a watch that has ended.
 func TestWatchCheck_KeepsNoFailureOfEndedWatch(t *testing.T) {
 	t.Parallel()
