@@ -278,5 +278,9 @@ func TestAccessCheck_ReportsLostBindingOnlyInExistingNamespace(t *testing.T) {
 		if got := accessreport.ParseResults(report)["shop"]; got != test.want || (err != nil) != (test.want == "") {
 			t.Errorf("%s: got %q and %v, want %q", name, got, err, test.want)
 		}
+		proxy.failPaths(http.StatusInternalServerError, "rulesreviews")
+		if _, err := checker.reviewer.reviewBindings(t.Context(), "shop", "D"); err == nil {
+			t.Errorf("%s: the failure of a review was ignored", name)
+		}
 	}
 }

@@ -303,7 +303,7 @@ func TestResolveKind_DoesNotReportKindAsUnknownIfDiscoveryFails(t *testing.T) {
 	}
 }
 
-func TestIsServed_SeesChangesDuringOperation(t *testing.T) {
+func TestDiscovery_ResolvesKindThatIsDefinedDuringOperation(t *testing.T) {
 	t.Parallel()
 	f, fake, _ := newFakeKubeFixture(t)
 	gadgets := schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "gadgets"}
@@ -314,5 +314,11 @@ func TestIsServed_SeesChangesDuringOperation(t *testing.T) {
 	fake.Define(fakekube.Resource{Group: "example.com", Version: "v1", Kind: "Gadget", Plural: "gadgets"})
 	if !client.IsServed(gadgets) {
 		t.Error("the new kind is not served")
+	}
+
+	current, err := f.cluster.catalogCache.get(t.Context())
+	must.NoError(t, err)
+	if got := new(watchManager).resolveCacheType(current, "gadgets"); got != "Gadget.example.com" {
+		t.Errorf("the plural name has the cache type %s", got)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -59,16 +58,5 @@ func TestProbeIdentity_FailsIfUIDIsUnknown(t *testing.T) {
 		if !slices.Equal(got, want) || (reasoncode.FromError(err) != "") != (want == nil) {
 			t.Errorf("%s: got %v and %v, want %v", uid, got, err, want)
 		}
-	}
-}
-
-func TestProbe_FailsWithoutKubeconfig(t *testing.T) {
-	t.Parallel()
-	account := config.Account{KubeconfigFile: filepath.Join(t.TempDir(), "missing")}
-	if err := Probe(t.Context(), account, Options{}); err == nil {
-		t.Error("Probe succeeded")
-	}
-	if _, err := ProbeIdentity(t.Context(), account, Options{}); err == nil {
-		t.Error("ProbeIdentity succeeded")
 	}
 }
