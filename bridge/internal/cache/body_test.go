@@ -29,6 +29,27 @@ func TestValidateBody_AcceptsWhitespaceAndEscapes(t *testing.T) {
 	}
 }
 
+func TestValidateBody_AcceptsNullInOptionalFields(t *testing.T) {
+	id, _ := validKey.ID("a")
+	body := strings.NewReplacer(`"moniker":{}`, `"moniker":{"sequence":null}`, `"labels":`, `"labels":null,"a":`,
+		`"ownerReferences":`, `"ownerReferences":null,"b":`).Replace(validBody)
+	if err := validateBody("a", validKey, id, []byte(body)); err != nil {
+		t.Error(err)
+	}
+}
+
+// A rejection is logged and sent to the agent, so it must not include the decoder's message.
+func TestValidateBody_DoesNotQuoteMalformedValues(t *testing.T) {
+	id, _ := validKey.ID("a")
+	for _, padding := range []int{0, maxFieldNameBytes} { // Only a large body is read token by token.
+		body := strings.Replace(validBody, `1e3`, `{"hunter2":x}`, 1) + strings.Repeat(" ", padding)
+		err := validateBody("a", validKey, id, []byte(body))
+		if !errors.Is(err, errInvalidJSON) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("got %v, want errInvalidJSON without the body's content", err)
+		}
+	}
+}
+
 // FuzzCheckBody searches for bodies that crash validateBody, and for accepted bodies that encoding/json reads
 // differently.
 func FuzzCheckBody(f *testing.F) {

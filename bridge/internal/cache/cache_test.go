@@ -38,9 +38,22 @@ type fixture struct {
 
 func newFixture(t testing.TB, d *storetest.DB, opts cache.Options) *fixture {
 	t.Helper()
+	b := newIdleFixture(t, d, opts)
+	b.start()
+	return b
+}
+
+// newIdleFixture returns a fixture whose writer only queues writes until start is called.
+func newIdleFixture(t testing.TB, d *storetest.DB, opts cache.Options) *fixture {
+	t.Helper()
 	b := &fixture{DB: d, t: t, store: d.Open(t)}
 	opts.Store = b.store
 	b.writer = cache.New(opts)
+	return b
+}
+
+func (b *fixture) start() {
+	t := b.t
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	runErr := make(chan error, 1)
 	go func() { runErr <- b.writer.Run(ctx) }()
@@ -50,7 +63,6 @@ func newFixture(t testing.TB, d *storetest.DB, opts cache.Options) *fixture {
 			t.Error(err)
 		}
 	})
-	return b
 }
 
 func (b *fixture) attach(account string) uint64 {
@@ -230,6 +242,16 @@ func TestWriter_WithRealServer(t *testing.T) {
 		"recreates a dropped table":                                        testDroppedTable,
 		"a full queue blocks until space is available":                     testFullQueue,
 		"concurrent digests are correct":                                   testConcurrentDigests,
+		"a failed write stops only the later writes of its account":        testPersistentFailure,
+		"an old epoch is fenced in the queue of a new one":                 testQueuedEpochs,
+		"reads wait for the account's writes":                              testReadsWaitForWrites,
+		"audits return the digests of comparisons":                         testAuditDigests,
+		"verified digests change with edited rows":                         testVerifiedDigests,
+		"scans list only the right tables and caching agents":              testTableScans,
+		"keeps the links that polls use":                                   testRetainedCustomKinds,
+		"links only valid relationships of polled rows":                    testPolledRelationships,
+		"a removal or a return fences the agent in both modes":             testDetach,
+		"a stopped writer fails the running transaction":                   testStoppedTransaction,
 		"a stopped writer fails pending writes":                            testStoppedWriter,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -277,6 +299,25 @@ func testRowAndLinkFormat(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if rows, links := b.writer.CommittedTotals(); rows != 4 || links != 2 {
 		t.Errorf("totals: %d rows, %d links", rows, links)
 	}
+}
+
+// testQueuedEpochs queues the writes of two sessions, so that they could share a transaction and its fence.
+func testQueuedEpochs(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	invariant.Fencing(t)
+	b := newIdleFixture(t, d, cache.Options{WorkerCount: 1})
+	old, current := b.attach("a"), b.attach("a")
+	var results []<-chan cache.Result
+	for i, epoch := range []uint64{current, old, current} {
+		results = append(results, b.submit("a", epoch, putRowChange("a", podKey(fmt.Sprint(i)), "1")))
+	}
+	b.start()
+	for i, want := range []error{nil, cache.ErrFenced, nil} {
+		if err := b.await(results[i]).Err; !errors.Is(err, want) {
+			t.Errorf("write %d: got %v, want %v", i, err, want)
+		}
+	}
+	expectEqual(t, "stored pods", b.QueryStrings(t, "SELECT id FROM cats_v1_pod ORDER BY id"),
+		[]string{rowID("a", podKey("0")), rowID("a", podKey("2"))})
 }
 
 func testRepeatedWrite(t *testing.T, _ *storetest.Server, d *storetest.DB) {

@@ -351,3 +351,51 @@ func testStoppedWriter(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		t.Errorf("sweep after stop: %v", err)
 	}
 }
+
+// testPersistentFailure queues three writes for one transaction. The first cannot be stored, whatever is retried.
+func testPersistentFailure(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	setup, service := newFixture(t, d, cache.Options{}), newKey("service", "web", "s")
+	setup.mustWrite("c", setup.attach("c"), putRowChange("c", podKey("p"), "1"), putRowChange("c", service, "1"))
+	d.Exec(t, `ALTER TABLE cats_v1_pod ADD CONSTRAINT picky CHECK (body NOT LIKE '%"poison"%')`)
+	d.Exec(t, "ALTER TABLE cats_v1_service DROP COLUMN last_updated")
+	for _, content := range []string{"fine", "poison"} { // An invalid row makes the writer split the write.
+		t.Run(content, func(t *testing.T) {
+			t.Parallel()
+			b, broken, other := newIdleFixture(t, d, cache.Options{WorkerCount: 1}), "a-"+content, "b-"+content
+			epoch := b.attach(broken)
+			first := b.submit(broken, epoch, putRowChange(broken, service, "1"),
+				putRowChange(broken, podKey("p"), content))
+			second := b.submit(broken, epoch, putRowChange(broken, podKey("q"), "1"))
+			unrelated := b.submit(other, b.attach(other), putRowChange(other, podKey("p"), "1"))
+			b.start()
+
+			if b.await(first).Err == nil || b.await(second).Err == nil {
+				t.Error("a write succeeded although it or an earlier write was not stored")
+			}
+			must.NoError(t, b.await(unrelated).Err)
+			got := b.QueryStrings(t, "SELECT id FROM cats_v1_pod WHERE agent LIKE ?", "%-"+content+"/%")
+			expectEqual(t, "stored pods", got, []string{rowID(other, podKey("p"))})
+		})
+	}
+}
+
+func testStoppedTransaction(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newIdleFixture(t, d, cache.Options{})
+	done := b.submit("a", b.attach("a"), putRowChange("a", podKey("p"), "1"))
+	tx, err := b.SQL.BeginTx(t.Context(), nil)
+	must.NoError(t, err)
+	defer func() { _ = tx.Rollback() }()
+	_, err = tx.ExecContext(t.Context(), "SELECT * FROM fairlead_fence FOR UPDATE")
+	must.NoError(t, err)
+
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	runErr := make(chan error, 1)
+	go func() { runErr <- b.writer.Run(ctx) }()
+	b.awaitLockWait()
+	stop()
+	if err := b.await(done).Err; !errors.Is(err, cache.ErrStopped) {
+		t.Errorf("got %v, want ErrStopped", err)
+	}
+	must.NoError(t, <-runErr)
+}

@@ -28,7 +28,10 @@ func fencedCalls(ctx context.Context, w *cache.Writer) map[string]maintenanceCal
 		"DeleteAllRows":      func(f store.Fence) (any, error) { return nil, w.DeleteAllRows(ctx, f) },
 		"DeleteRetainedRows": func(f store.Fence) (any, error) { return nil, w.DeleteRetainedRows(ctx, f) },
 		"DeleteOrphanedRows": func(f store.Fence) (any, error) { return w.DeleteOrphanedRows(ctx, f, podGroup) },
-		"LinkPolledRows":     func(f store.Fence) (any, error) { return nil, w.LinkPolledRows(ctx, f) },
+		"Sweep": func(f store.Fence) (any, error) {
+			return w.Sweep(ctx, f, podGroup, []string{"web/old"})
+		},
+		"LinkPolledRows": func(f store.Fence) (any, error) { return nil, w.LinkPolledRows(ctx, f) },
 		"SweepRetainedRows": func(f store.Fence) (any, error) {
 			return w.SweepRetainedRows(ctx, f, cache.RetainedSweep{PolledRows: 3})
 		},
@@ -88,16 +91,48 @@ func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newHandoverFixture(t, proxy.DB)
 	d.Exec(t, "CREATE TABLE cats_v1_job LIKE cats_v1_resource_template") // An empty table has no known type.
 	ctx, w, accounts := t.Context(), b.writer, []string{"a"}
+	longName := strings.Repeat("n", 150)
+	insertShortenedAgent := func() { // Only a query finds the account of this caching agent.
+		d.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '{}', 1)`,
+			rowID(longName, podKey("p")), d.Dialect().AgentName(longName, "pod", true))
+	}
 	calls := fencedCalls(ctx, w)
 	maps.Copy(calls, map[string]maintenanceCall{
-		"RemoveAccount":       func(store.Fence) (any, error) { return w.RemoveAccount(ctx, "a") },
-		"StoredGroups":        func(store.Fence) (any, error) { return w.StoredGroups(ctx, "a") },
-		"StoredCachingAgents": func(store.Fence) (any, error) { return w.StoredCachingAgents(ctx) },
-		"FindOrphanedRows":    func(store.Fence) (any, error) { return w.FindOrphanedRows(ctx, accounts) },
-		"PopulatedGroups":     func(store.Fence) (any, error) { return w.PopulatedGroups(ctx) },
-		"Entries":             func(store.Fence) (any, error) { return w.Entries(ctx, "a", podGroup) },
-		"Digests":             func(store.Fence) (any, error) { return w.Digests(ctx, accounts, cats.Type("pod")) },
-		"FindEditedGroups":    func(store.Fence) (any, error) { return w.FindEditedGroups(ctx, "a") },
+		"RemoveAccount": func(store.Fence) (any, error) { return w.RemoveAccount(ctx, "a") },
+		"StoredGroups":  func(store.Fence) (any, error) { return w.StoredGroups(ctx, "a") },
+		"StoredCachingAgents": func(store.Fence) (any, error) {
+			insertShortenedAgent()
+			return w.StoredCachingAgents(ctx)
+		},
+		"FindOrphanedRows": func(store.Fence) (any, error) {
+			insertShortenedAgent()
+			return w.FindOrphanedRows(ctx, []string{"a", longName})
+		},
+		"PopulatedGroups":  func(store.Fence) (any, error) { return w.PopulatedGroups(ctx) },
+		"Entries":          func(store.Fence) (any, error) { return w.Entries(ctx, "a", podGroup) },
+		"Digests":          func(store.Fence) (any, error) { return w.Digests(ctx, accounts, cats.Type("pod")) },
+		"FindEditedGroups": func(store.Fence) (any, error) { return w.FindEditedGroups(ctx, "a") },
+		"Digest": func(store.Fence) (any, error) {
+			count, xor, err := w.Digest(ctx, "a", podGroup, cache.VerifyAlways)
+			return []uint64{count, xor}, err
+		},
+		"Entries of links": func(store.Fence) (any, error) {
+			return w.Entries(ctx, "a", &linkv1.Group{Type: "pod", RelType: "replicaSet"})
+		},
+		"Sweep on a new bridge": func(f store.Fence) (any, error) {
+			w.ForgetTables()
+			return calls["Sweep"](f)
+		},
+		"TypesWithoutLinkTable": func(store.Fence) (any, error) {
+			return w.TypesWithoutLinkTable(ctx, []cats.Type{"job"})
+		},
+		"RetainRows": func(f store.Fence) (any, error) {
+			d.Exec(t, `INSERT INTO fairlead_return VALUES ('a', 'release', 'preparing', '', 1)`)
+			defer d.Exec(t, "DELETE FROM fairlead_return")
+			err := w.RetainRows(ctx, "a")
+			return d.CountRows(t, "cats_v1_pod", "body_hash = 'ab'") +
+				d.CountRows(t, "fairlead_fence", "epoch = ?", f.Epoch), err
+		},
 		"AuditDigests": func(store.Fence) (any, error) {
 			return w.AuditDigests(ctx, map[string][]*linkv1.Group{"a": {podGroup}})
 		},

@@ -2,7 +2,13 @@ package cache
 
 import (
 	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // newFilledQueue returns a queue for 4 workers with 40 accounts, whose tasks have 10 changes each.
@@ -96,4 +102,80 @@ func TestQueue_SharesTransactionBetweenQuietAndBusyAccounts(t *testing.T) {
 			t.Errorf("with %d quiet accounts, the first transaction has %v", quietAccounts, got)
 		}
 	}
+}
+
+func pushTasks(t *testing.T, q *writeQueue, tasks ...*writeTask) {
+	t.Helper()
+	for _, task := range tasks {
+		must.NoError(t, q.push(t.Context(), task))
+	}
+}
+
+// expectBatch takes a batch of at most 100 bytes, and checks its tasks, followed by its barriers.
+func expectBatch(t *testing.T, q *writeQueue, description string, want ...*writeTask) {
+	t.Helper()
+	tasks, barriers := q.takeBatch(100, 100)
+	if got := slices.Concat(tasks, barriers); !slices.Equal(got, want) {
+		t.Fatalf("%s: got the tasks %v, want %v", description, got, want)
+	}
+}
+
+func TestQueue_BarrierSeparatesWrites(t *testing.T) {
+	q := newWriteQueue(1000, 1000, 1)
+	before, barrier := &writeTask{account: "a"}, &writeTask{account: "a", isBarrier: true}
+	after, last := &writeTask{account: "a"}, &writeTask{account: "a"}
+	pushTasks(t, q, before, barrier, after)
+	expectBatch(t, q, "before the barrier", before)
+	q.releaseAccounts([]*writeTask{before}, nil)
+	expectBatch(t, q, "at the barrier", after, barrier)
+
+	q.releaseAccounts([]*writeTask{barrier}, nil)
+	pushTasks(t, q, last)
+	expectBatch(t, q, "while a write is in progress")
+}
+
+func TestQueue_CanceledPushFreesItsCapacity(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newWriteQueue(100, 1, 1)
+		pushTasks(t, q, &writeTask{account: "a", sizeBytes: 50, items: make([]writeItem, 1)})
+		for _, task := range []*writeTask{{sizeBytes: 51}, {sizeBytes: 50, items: make([]writeItem, 1)}} {
+			if q.push(must.Context(t, time.Second), task) == nil {
+				t.Errorf("a full queue accepted %d bytes", task.sizeBytes)
+			}
+		}
+		must.NoError(t, q.push(must.Context(t, time.Second), &writeTask{account: "b", sizeBytes: 50}))
+	})
+}
+
+func TestQueue_RetriesOneLockedAccountAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newWriteQueue(1000, 1000, 1)
+		a, b, later := &writeTask{account: "a"}, &writeTask{account: "b"}, &writeTask{account: "a"}
+		pushTasks(t, q, a, b)
+		expectBatch(t, q, "the first attempt", a, b)
+		pushTasks(t, q, later)
+		q.releaseAccounts(nil, []*writeTask{a, b})
+
+		expectBatch(t, q, "the first retry", a)
+		expectBatch(t, q, "during a retry")
+		time.Sleep(time.Second)
+		q.releaseAccounts([]*writeTask{a}, nil)
+		expectBatch(t, q, "after the lock is released", later)
+		expectBatch(t, q, "during the pause")
+		time.Sleep(time.Second)
+		expectBatch(t, q, "after the pause", b)
+	})
+}
+
+// The writer has no store, so a read of the outdated rows would panic.
+func TestReadRows_FindsNothingWhileWritesLag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := New(Options{})
+		pushTasks(t, w.queue, &writeTask{account: "a"})
+		time.Sleep(maxReadLag)
+		pushTasks(t, w.queue, &writeTask{account: "b"})
+		time.Sleep(time.Second)
+		must.NoError(t, w.ReadRows(t.Context(), []string{"b"}, cats.Key{Type: "pod", Scope: "web", Name: "p"},
+			func(string, []byte) { t.Error("found a row") }))
+	})
 }

@@ -1,13 +1,17 @@
 package cache_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestRetainedRows_StayUntilTheirNamespaceIsPolled(t *testing.T) {
@@ -74,5 +78,77 @@ func TestLinkPolledRows_KeepsRelationshipsOfReplacedBodies(t *testing.T) {
 	b.mustWrite("prod", epoch, putLinkChange(owner, newKey("pod", "web", "p")))
 	if n := d.CountRows(t, "cats_v1_replicaSet_rel", "TRUE"); n != 1 {
 		t.Errorf("the agent's link did not replace the polled relationship: got %d links", n)
+	}
+}
+
+// testRetainedCustomKinds polls a namespace in two steps, because a custom kind has its own caching agent.
+func testRetainedCustomKinds(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
+	app, pod, route := newKey("applications", "", "shop"), podKey("p"), newKey("Route.example.com", "web", "r")
+	b.mustWrite("a", b.attach("a"), putRowChange("a", app, ""), putRowChange("a", pod, "1"),
+		putRowChange("a", route, "1"), putLinkChange(app, pod), putLinkChange(app, route), putLinkChange(pod, route))
+	d.Exec(t, `INSERT INTO cats_v1_pod_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated)
+ SELECT REPEAT('P', 26), id, rel_id, rel_agent, rel_type, 1 FROM cats_v1_pod_rel`)
+	d.Exec(t, `INSERT INTO fairlead_return VALUES ('a', 'release', 'preparing', '', 1)`)
+	must.NoError(t, b.writer.RetainRows(t.Context(), "a"))
+
+	for i, step := range []struct {
+		polledTable                                      string
+		applications, applicationLinks, routes, podLinks int
+	}{
+		{polledTable: "cats_v1_pod", applications: 1, applicationLinks: 1, routes: 1, podLinks: 2},
+		{polledTable: "cats_v1_Route_example_com", applicationLinks: 1, routes: 1, podLinks: 1},
+	} {
+		d.Exec(t, "UPDATE "+step.polledTable+" SET body_hash = 'ab'")
+		_, err := b.writer.SweepRetainedRows(t.Context(), store.Fence{Account: "a", Epoch: 2},
+			cache.RetainedSweep{PolledRows: i + 1})
+		must.NoError(t, err)
+		for table, want := range map[string]int{
+			"cats_v1_applications": step.applications, "cats_v1_applications_rel": step.applicationLinks,
+			"cats_v1_Route_example_com": step.routes, "cats_v1_pod_rel": step.podLinks,
+		} {
+			if n := d.CountRows(t, table, "TRUE"); n != want {
+				t.Errorf("after a poll of %s: %s has %d rows, want %d", step.polledTable, table, n, want)
+			}
+		}
+	}
+}
+
+func testPolledRelationships(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
+	fence := store.Fence{Account: "a", HolderInstance: "instance", Epoch: b.attach("a")}
+	must.NoError(t, b.writer.LinkPolledRows(t.Context(), fence)) // A new installation has no tables.
+
+	app, owner, pod := newKey("applications", "", "shop"), newKey("replicaSet", "web", "r"), podKey("p")
+	b.mustWrite("a", fence.Epoch, putRowChange("a", app, ""), putRowChange("a", owner, "1"),
+		putRowChange("a", pod, "1"))
+	relate := func(from, to *linkv1.Key) {
+		d.Exec(t, "UPDATE cats_v1_"+from.GetType()+" SET body = ?", fmt.Sprintf(
+			`{"relationships":{"applications":[%q],%q:["invalid",%q]}}`, rowID("a", app), to.GetType(), rowID("a", to)))
+	}
+	expectLinks := func(description string, want ...string) {
+		t.Helper()
+		must.NoError(t, b.writer.LinkPolledRows(t.Context(), fence))
+		expectEqual(t, description, d.QueryStrings(t,
+			"SELECT rel_id FROM cats_v1_replicaSet_rel UNION ALL SELECT rel_id FROM cats_v1_pod_rel"), want)
+	}
+	relate(owner, pod)
+	relate(pod, owner)
+	expectLinks("links of an account that was not polled")
+	relate(app, owner)
+	expectLinks("links of a polled account", rowID("a", pod))
+}
+
+func testDetach(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	invariant.Fencing(t)
+	b := newFixture(t, d, cache.Options{})
+	for name, detach := range map[string]func(context.Context, string) error{
+		"streaming": b.writer.RetainRows, "polling": cache.Discard{Store: b.store}.RetainRows,
+	} {
+		epoch := b.attach(name)
+		must.NoError(t, detach(t.Context(), name))
+		if err := b.write(name, epoch, putRowChange(name, podKey("p"), "1")).Err; !errors.Is(err, cache.ErrFenced) {
+			t.Errorf("%s: got %v for a later write, want ErrFenced", name, err)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package cache_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -167,4 +168,34 @@ func testConcurrentDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		})
 	}
 	wg.Wait()
+}
+
+func testReadsWaitForWrites(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newIdleFixture(t, d, cache.Options{})
+	b.submit("a", b.attach("a"), putRowChange("a", podKey("p"), "1"))
+	reads := map[string]func(context.Context) (count int, err error){
+		"Digest": func(ctx context.Context) (int, error) {
+			count, _, err := b.writer.Digest(ctx, "a", podGroup, cache.VerifyNever)
+			return int(count), err
+		},
+		"Entries": func(ctx context.Context) (int, error) {
+			entries, err := b.writer.Entries(ctx, "a", podGroup)
+			return len(entries), err
+		},
+		"StoredGroups": func(ctx context.Context) (int, error) {
+			groups, err := b.writer.StoredGroups(ctx, "a")
+			return len(groups), err
+		},
+	}
+	var readers sync.WaitGroup
+	for name, read := range reads {
+		readers.Go(func() {
+			if count, err := read(t.Context()); count != 1 || err != nil {
+				t.Errorf("%s: got %d, %v, want the queued row", name, count, err)
+			}
+		})
+	}
+	b.waitFor("the reads wait", func() bool { return t.Failed() || b.writer.WaitingCallers() == len(reads) })
+	b.start()
+	readers.Wait()
 }
