@@ -199,9 +199,10 @@ type definedAccounts struct {
 	// unservable and servableErr are the results of CheckServable.
 	unservable               string
 	servableErr, describeErr error
+	admission                store.AdmissionFunc
 }
 
-func (definedAccounts) Admission() store.AdmissionFunc { return nil }
+func (d definedAccounts) Admission() store.AdmissionFunc { return d.admission }
 
 func (d definedAccounts) CheckServable(context.Context, string) (string, error) {
 	return d.unservable, d.servableErr

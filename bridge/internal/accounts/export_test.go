@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -60,3 +61,14 @@ func (settledDirectory) PollingSince() time.Time { return time.Now().Add(-7 * 24
 func (r *Registry) SkipExpiryWarmup() { r.opts.Directory = settledDirectory{r.opts.Directory} }
 
 func (r *Registry) RemoveExpired(ctx context.Context) error { return r.removeExpired(ctx) }
+
+func (r *Registry) RemoveContested(ctx context.Context) error { return r.removeContested(ctx) }
+
+func (r *Registry) ResumeArmoryPausedAccounts(ctx context.Context) error {
+	return r.resumeArmoryPausedAccounts(ctx)
+}
+
+// RunPhase runs one phase of a return once.
+func (r *Registry) RunPhase(ctx context.Context, ret store.AccountReturn) error {
+	return r.runPhase(ctx, ret)
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -48,6 +49,9 @@ type fakeCache struct {
 	removed         []string
 	err             error
 	customResources map[string][]string
+	// lastReturnStep is the last method that a return has called, and returnErr is the result of those methods.
+	lastReturnStep string
+	returnErr      error
 }
 
 func (r *fakeCache) SetCustomResources(account string, customResources []string) {
@@ -76,7 +80,28 @@ func (r *fakeCache) RemoveAccount(_ context.Context, name string) (int, error) {
 	return 7, nil
 }
 
-func (*fakeCache) RetainRows(context.Context, string) error { return nil }
+func (r *fakeCache) RetainRows(context.Context, string) error {
+	return r.recordReturnStep("RetainRows")
+}
+
+func (r *fakeCache) DeleteAllRows(context.Context, store.Fence) error {
+	return r.recordReturnStep("DeleteAllRows")
+}
+
+func (r *fakeCache) DeleteRetainedRows(context.Context, store.Fence) error {
+	return r.recordReturnStep("DeleteRetainedRows")
+}
+
+func (r *fakeCache) SweepRetainedRows(context.Context, store.Fence, cache.RetainedSweep) (cache.RetainedSweep, error) {
+	return cache.RetainedSweep{IsComplete: true}, r.recordReturnStep("SweepRetainedRows")
+}
+
+func (r *fakeCache) recordReturnStep(method string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lastReturnStep = method
+	return r.returnErr
+}
 
 func startRegistry(t *testing.T, d *storetest.DB, name string, cache accounts.Cache) *accounts.Registry {
 	t.Helper()
@@ -95,8 +120,8 @@ func newDirectory(t *testing.T, d *storetest.DB, name string) *directory.Directo
 		Log: slog.New(slog.DiscardHandler)})
 }
 
-func startRegistryWithOptions(t *testing.T, d *storetest.DB, name string, opts accounts.Options,
-	configure ...func(*accounts.Registry)) *accounts.Registry {
+// newIdleRegistry returns a registry that runs no periodic tasks, so that only the test changes it.
+func newIdleRegistry(t *testing.T, d *storetest.DB, name string, opts accounts.Options) *accounts.Registry {
 	t.Helper()
 	dir := newDirectory(t, d, name)
 	opts.ClustersTable = "cats_v1_clusters"
@@ -105,7 +130,14 @@ func startRegistryWithOptions(t *testing.T, d *storetest.DB, name string, opts a
 	if opts.Cache == nil {
 		opts.Cache = &fakeCache{}
 	}
-	r := accounts.New(opts)
+	return accounts.New(opts)
+}
+
+func startRegistryWithOptions(t *testing.T, d *storetest.DB, name string, opts accounts.Options,
+	configure ...func(*accounts.Registry)) *accounts.Registry {
+	t.Helper()
+	r := newIdleRegistry(t, d, name, opts)
+	dir := r.Directory()
 	for _, f := range configure {
 		f(r)
 	}
@@ -143,6 +175,23 @@ func declare(t *testing.T, r *accounts.Registry, s accounts.Scope, names ...stri
 		reasons = append(reasons, v.GetReason())
 	}
 	return reasons
+}
+
+// isAccepted declares one account, for an agent in the zone of the declaration.
+func isAccepted(t *testing.T, r *accounts.Registry, s accounts.Scope, dynamic accounts.DynamicAccounts,
+	d *linkv1.Account) bool {
+	t.Helper()
+	agent := &linkv1.Agent{Name: "agent", Instance: "i", Zone: d.GetZone()}
+	verdicts, err := r.Declare(t.Context(), agent, s, dynamic, []*linkv1.Account{d})
+	must.NoError(t, err)
+	return verdicts[0].GetAccepted()
+}
+
+func mustDeclare(t *testing.T, r *accounts.Registry, s accounts.Scope, d *linkv1.Account) {
+	t.Helper()
+	if !isAccepted(t, r, s, nil, d) {
+		t.Fatalf("{%v} was rejected for %s", d, s.Subject())
+	}
 }
 
 func accountNames(r *accounts.Registry) []string {

@@ -41,6 +41,15 @@ func TestRegistry_WithDatabase(t *testing.T) {
 		"rejects case variants of Clouddriver accounts":   testCaseConflictWithClouddriver,
 		"limits the agents of managers and teams":         testRoleLimits,
 		"keeps managers from members of foreign groups":   testForeignGroupMember,
+		"a manager cannot change a foreign member":        testServedForeignMember,
+		"a manager keeps only its current assignments":    testServedAssignments,
+		"a manager loses an account to an operator":       testManagerOwnership,
+		"tokens of older teams count as teams":            testOlderTeamTokens,
+		"hides other accounts from a team":                testTeamCaseConflict,
+		"accepts nothing that it cannot check":            testFailedLookups,
+		"sends its settings with the verdict":             testVerdictSettings,
+		"a definition reserves its name":                  testDefinedName,
+		"pauses accounts that Armory serves":              testArmoryPause,
 		"keeps the last declaration that it could decode": testUndecodableRow,
 		"reports a failure of any statement":              testStatementFailures,
 		"ignores fields from a newer bridge":              testUnknownFields,
@@ -444,6 +453,7 @@ func testStatementFailures(t *testing.T, d *storetest.DB) {
 		"AllowClusterMove":   func(name string) (any, error) { return r.AllowClusterMove(ctx, name, "uid:b") },
 		"Pause":              func(name string) (any, error) { return r.Pause(ctx, name) },
 		"ResumeAccount":      func(name string) (any, error) { return r.ResumeAccount(ctx, name) },
+		"Acknowledge":        func(name string) (any, error) { return r.Acknowledge(ctx, name) },
 		"SetFacts": func(name string) (any, error) {
 			return nil, r.SetFacts(ctx, &linkv1.Facts{Account: name, ServerVersion: "1"})
 		},

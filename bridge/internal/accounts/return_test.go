@@ -77,6 +77,11 @@ func TestReturn(t *testing.T) {
 		"an old plugin leaves it unconfirmed":        testUnconfirmedReturn,
 		"a restarted bridge completes it":            testReturnAfterRestart,
 		"it and a cleanup exclude each other":        testReturnDuringCleanup,
+		"a phase ends only if all its steps succeed": testReturnPhases,
+		"it completes an older bridge's release":     testOlderRelease,
+		"it needs a built-in account that can load":  testRemovalsWithoutReturn,
+		"an expiry does not give a name away":        testExpiryKeepsSharedNames,
+		"a contested name is removed without it":     testContestedName,
 		"a resume cancels it":                        testCanceledReturn,
 		"it ends if the built-in account is deleted": testReturnWithoutBuiltIn,
 	} {

@@ -73,6 +73,8 @@ func testRoleLimits(t *testing.T, d *storetest.DB) {
 			{managerAgent, foreign}}},
 		"defined labels": {steps: []step{{managerAgent, dynamic}},
 			definition: definedAccounts{labels: foreign.GetLabels()}},
+		"manager of all": {steps: []step{{sharedTokenAgent{prefixScope: prefixScope{""}, manager: []string{"*"}},
+			foreign}}, isAccepted: true},
 		"operator joins": {steps: []step{{operatorAgent, limitedForeign}}, isAccepted: true},
 
 		"lift own limit":     {steps: []step{{teamAgent, limited}, {teamAgent, plain}}, isAccepted: true},
@@ -82,11 +84,19 @@ func testRoleLimits(t *testing.T, d *storetest.DB) {
 			definition: definedAccounts{}},
 		"own kubeconfig": {steps: []step{{teamAgent, dynamic}},
 			definition: definedAccounts{isTeamOwned: true}, isAccepted: true},
+		"static over definition": {steps: []step{{teamAgent, plain}}, definition: definedAccounts{}},
+		"static over dynamic":    {steps: []step{{operatorAgent, dynamic}, {teamAgent, plain}}},
+		"undefined dynamic":      {steps: []step{{teamAgent, dynamic}}},
+		"limit foreign account":  {steps: []step{{operatorAgent, plain}, {teamAgent, limited}, {teamAgent, plain}}},
+		"operator lifts limit": {steps: []step{{operatorAgent, limited}, {operatorAgent, dynamic}},
+			definition: definedAccounts{}, isAccepted: true},
 		"lift through others": {steps: []step{{operatorAgent, limited}, {operatorAgent, dynamic}},
 			definition: definedAccounts{isTeamOwned: true}},
 
 		"unservable": {steps: []step{{operatorAgent, dynamic}},
 			definition: definedAccounts{unservable: "deleted"}},
+		"removed meanwhile": {steps: []step{{operatorAgent, dynamic}},
+			definition: definedAccounts{admission: func(string, bool) string { return "removed" }}},
 		"unknown servable": {steps: []step{{operatorAgent, dynamic}},
 			definition: definedAccounts{servableErr: io.EOF}, err: io.EOF},
 		"unknown to team": {steps: []step{{teamAgent, plain}},
@@ -135,6 +145,40 @@ func testForeignGroupMember(t *testing.T, d *storetest.DB) {
 	}
 	if !r.IsLostToForeignGroup(managerAgent, definedAccounts{describeErr: io.EOF}, "shop-own") {
 		t.Error("an agent keeps an account whose labels are unknown")
+	}
+}
+
+func testOlderTeamTokens(t *testing.T, d *storetest.DB) {
+	older := prefixScope{"shop-"}
+	r := newIdleRegistry(t, d, "b", accounts.Options{
+		IsOlderTeamToken: func(subject string) bool { return subject == older.Subject() },
+		LoadGroups:       func(context.Context) ([]groupspec.Spec, error) { return nil, nil },
+	})
+	for name, c := range map[string]struct {
+		agents      []accounts.Scope
+		isProtected bool
+	}{
+		"shop-older":          {agents: []accounts.Scope{older}},
+		"shop-older-team":     {agents: []accounts.Scope{older, teamAgent}},
+		"shop-older-operator": {agents: []accounts.Scope{older, operatorAgent}, isProtected: true},
+		"shop-operator-older": {agents: []accounts.Scope{operatorAgent, older}, isProtected: true},
+		"shop-manager-older":  {agents: []accounts.Scope{managerAgent, older}, isProtected: true},
+	} {
+		for _, agent := range c.agents {
+			mustDeclare(t, r, agent, &linkv1.Account{Name: name, Namespaces: []string{"web"}})
+		}
+		if reason := r.CheckTeamTakeover(name); (reason != "") != c.isProtected {
+			t.Errorf("%s: got %q, want protected: %t", name, reason, c.isProtected)
+		}
+	}
+}
+
+func testTeamCaseConflict(t *testing.T, d *storetest.DB) {
+	r := startRegistryWithGroups(t, d)
+	declare(t, r, operatorAgent, "SHOP-a", "shop-B")
+	reasons := declare(t, r, teamAgent, "shop-a", "shop-b")
+	if reasons[0] == "" || strings.Contains(reasons[0], "SHOP-a") || !strings.Contains(reasons[1], "shop-B") {
+		t.Errorf("got %q, want rejections that name only the account in the agent's scope", reasons)
 	}
 }
 
