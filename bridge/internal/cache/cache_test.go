@@ -251,6 +251,7 @@ func TestWriter_WithRealServer(t *testing.T) {
 		"keeps the links that polls use":                                   testRetainedCustomKinds,
 		"links only valid relationships of polled rows":                    testPolledRelationships,
 		"a removal or a return fences the agent in both modes":             testDetach,
+		"a failed quota query rejects nothing":                             testFailedQuotaQuery,
 		"a stopped writer fails the running transaction":                   testStoppedTransaction,
 		"a stopped writer fails pending writes":                            testStoppedWriter,
 	} {

@@ -38,10 +38,12 @@ func fencedCalls(ctx context.Context, w *cache.Writer) map[string]maintenanceCal
 	}
 }
 
+var handoverTables = []string{"cats_v1_pod", "cats_v1_replicaSet", "cats_v1_applications"}
+
 // seedHandover gives account "a" a retained row, a link, and polled rows with relationships. It returns the fence.
 func seedHandover(t *testing.T, b *fixture, d *storetest.DB) store.Fence {
 	app, owner := newKey("applications", "", "shop"), newKey("replicaSet", "web", "r")
-	for _, table := range []string{"cats_v1_pod", "cats_v1_replicaSet", "cats_v1_applications"} {
+	for _, table := range handoverTables {
 		d.Exec(t, "DELETE FROM "+table)
 		d.Exec(t, "DELETE FROM "+table+"_rel")
 	}
@@ -130,8 +132,11 @@ func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			d.Exec(t, `INSERT INTO fairlead_return VALUES ('a', 'release', 'preparing', '', 1)`)
 			defer d.Exec(t, "DELETE FROM fairlead_return")
 			err := w.RetainRows(ctx, "a")
-			return d.CountRows(t, "cats_v1_pod", "body_hash = 'ab'") +
-				d.CountRows(t, "fairlead_fence", "epoch = ?", f.Epoch), err
+			unchanged := d.CountRows(t, "fairlead_fence", "epoch = ?", f.Epoch)
+			for _, table := range handoverTables {
+				unchanged += d.CountRows(t, table, "body_hash = 'ab'")
+			}
+			return unchanged, err
 		},
 		"AuditDigests": func(store.Fence) (any, error) {
 			return w.AuditDigests(ctx, map[string][]*linkv1.Group{"a": {podGroup}})

@@ -134,6 +134,12 @@ func TestQueue_BarrierSeparatesWrites(t *testing.T) {
 	expectBatch(t, q, "while a write is in progress")
 }
 
+func TestQueue_LimitsTransactionSize(t *testing.T) {
+	q, first := newWriteQueue(1000, 1000, 1), &writeTask{account: "a", sizeBytes: 60}
+	pushTasks(t, q, first, &writeTask{account: "a", sizeBytes: 60}, &writeTask{account: "b", sizeBytes: 60})
+	expectBatch(t, q, "a full transaction", first)
+}
+
 func TestQueue_CanceledPushFreesItsCapacity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newWriteQueue(100, 1, 1)

@@ -146,3 +146,16 @@ func TestKindFilter_RejectsKindsOutsidePolicy(t *testing.T) {
 		}
 	}
 }
+
+func testFailedQuotaQuery(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
+	proxy := d.NewFaultProxy(t)
+	b := newFixture(t, proxy.DB, cache.Options{MaxApplications: 1, MaxLinks: 1})
+	epoch, app := b.attach("a"), newKey("applications", "", "shop")
+	for _, change := range []*linkv1.Change{putRowChange("a", app, ""), putLinkChange(app, podKey("p"))} {
+		b.mustWrite("a", epoch, change)
+		b.mustWrite("a", epoch, change) // After this recount, a write only looks up its own items.
+		proxy.InjectFault(1, storetest.Fault{ErrorNumber: unsupportedStatement})
+		b.mustWrite("a", epoch, change)
+	}
+}
