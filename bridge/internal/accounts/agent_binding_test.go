@@ -216,6 +216,9 @@ func TestAgentBinding_LimitsRemoval(t *testing.T) {
 	t.Parallel()
 	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
 	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	if reason := r.RemovalRejection("prod"); reason != "" {
+		t.Errorf("a user cannot remove a disconnected account: %s", reason)
+	}
 	addSession(r, "s", "prod")
 	for id, isAllowed := range map[string]bool{"owner": true, "other": false} {
 		reason, err := r.CheckAgentRemoval(t.Context(), "prod", identity.AgentKey{ID: id})

@@ -77,6 +77,9 @@ func TestClusterMove_RequiresApproval(t *testing.T) {
 	if r.MatchesBinding(&linkv1.Account{Name: "prod", Cluster: a, FormerCluster: b}, identity.AgentKey{}) {
 		t.Error("the account can return without another approval")
 	}
+	if from := r.Declaration("prod").GetMovedFrom(); from != nil {
+		t.Errorf("the approved move is reported as an unapproved move from %v", from)
+	}
 	expectMoves(t, d, `approved=true from="ca:a uid:a" to="ca:b uid:b"`)
 }
 

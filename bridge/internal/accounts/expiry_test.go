@@ -107,7 +107,7 @@ func TestExpiredAccounts_PolicyOverridesRemoveAfter(t *testing.T) {
 	now := time.Now()
 	policies := map[string]Policy{
 		"edge":        {RemoveAfter: new(time.Hour)},
-		"permanent":   {RemoveAfter: new(time.Duration(0))},
+		"permanent":   {RemoveAfter: new(time.Duration(0)), ReplaceAfter: time.Hour},
 		"replaceable": {ReplaceAfter: 72 * time.Hour},
 	}
 	for global, want := range map[time.Duration][]string{0: {"edge"}, 24 * time.Hour: {"edge", "other"}} {

@@ -96,6 +96,10 @@ func (r *fakeCache) SweepRetainedRows(context.Context, store.Fence, cache.Retain
 	return cache.RetainedSweep{IsComplete: true}, r.recordReturnStep("SweepRetainedRows")
 }
 
+func (*fakeCache) StoredCachingAgents(context.Context) (map[string][]string, error) {
+	return map[string][]string{"claimed": nil, "contested": nil, "free": nil}, nil
+}
+
 func (r *fakeCache) recordReturnStep(method string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

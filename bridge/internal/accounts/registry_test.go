@@ -436,6 +436,7 @@ func testStatementFailures(t *testing.T, d *storetest.DB) {
 	opts.Store, opts.Directory, opts.Cache = proxy.DB.Open(t), newDirectory(t, proxy.DB, "b"), &fakeCache{}
 	opts.ApplicationsTable, opts.ClustersTable = "cats_v1_applications", "cats_v1_clusters"
 	opts.Log = slog.New(slog.DiscardHandler)
+	opts.DisconnectedRetention = time.Hour
 	r, owner := accounts.New(opts), agentWithKey("owner")
 	declareName := func(name string) (any, error) {
 		return r.Declare(ctx, testAgent, owner, nil, []*linkv1.Account{{Name: name}})
@@ -454,6 +455,8 @@ func testStatementFailures(t *testing.T, d *storetest.DB) {
 		"Pause":              func(name string) (any, error) { return r.Pause(ctx, name) },
 		"ResumeAccount":      func(name string) (any, error) { return r.ResumeAccount(ctx, name) },
 		"Acknowledge":        func(name string) (any, error) { return r.Acknowledge(ctx, name) },
+		"RemoveExpired":      func(string) (any, error) { return nil, r.RemoveExpired(ctx) },
+		"ResumeRemovals":     func(string) (any, error) { return nil, r.ResumeRemovals(ctx) },
 		"SetFacts": func(name string) (any, error) {
 			return nil, r.SetFacts(ctx, &linkv1.Facts{Account: name, ServerVersion: "1"})
 		},

@@ -2,6 +2,7 @@ package accounts_test
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -54,6 +55,9 @@ func testContestedName(t *testing.T, f *returnFixture) {
 
 	must.NoError(t, r.RemoveContested(t.Context()))
 	expectNames(t, "accounts", accountNames(r), "claimed", "free")
+	agents, err := r.HandoverCachingAgents(t.Context())
+	must.NoError(t, err)
+	expectNames(t, "accounts with rows of two owners", slices.Collect(maps.Keys(agents)), "claimed")
 }
 
 func testRemovalsWithoutReturn(t *testing.T, f *returnFixture) {
@@ -65,6 +69,8 @@ func testRemovalsWithoutReturn(t *testing.T, f *returnFixture) {
 	}
 	mustDeclare(t, r, operatorAgent, &linkv1.Account{Name: "dynamic", Dynamic: 1})
 	must.NoError(t, r.RemoveDynamic(ctx, "dynamic"))
+	declare(t, r, operatorAgent, "configured")
+	must.NoError(t, r.RemoveDynamic(ctx, "configured"))
 	f.replaceBuiltIn(t, r, "sealed") // Clouddriver cannot load this built-in account.
 	_, _, err := r.Remove(ctx, "sealed")
 	must.NoError(t, err)
