@@ -119,11 +119,14 @@ func TestAgentBinding_BindsExistingAccountAndSurvivesApproval(t *testing.T) {
 	t.Parallel()
 	policy := newReplacementPolicy(0)
 	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", policy.options())
-	agentWithKey("replica").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
 	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	agentWithKey("replica").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
 
 	policy.set(time.Hour)
 	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	policy.set(0) // A bridge that has not loaded the policy yet must keep the binding.
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	policy.set(time.Hour)
 	_, err := r.AllowClusterMove(t.Context(), "prod", "uid:c")
 	must.NoError(t, err)
 	expectNoTakeover(t, r)

@@ -31,6 +31,7 @@ func testExpiryKeepsSharedNames(t *testing.T, f *returnFixture) {
 	f.replaceBuiltIn(t, r, "built-in")
 	declare(t, r, operatorAgent, "awaited", "expired", "group", "served")
 	groups["group"] = "group"
+	mustDeclare(t, r, operatorAgent, &linkv1.Account{Name: "group"}) // A later group does not displace the account.
 	addSession(r, "s", "served")
 	for i, name := range accountNames(r) { // The accounts disconnected on different days, which is not an outage.
 		f.ExecAndLog(t, "UPDATE fairlead_account SET last_seen = ? WHERE name = ?",
