@@ -119,11 +119,14 @@ func TestAgentBinding_BindsExistingAccountAndSurvivesApproval(t *testing.T) {
 	t.Parallel()
 	policy := newReplacementPolicy(0)
 	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", policy.options())
-	agentWithKey("replica").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
 	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	agentWithKey("replica").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
 
 	policy.set(time.Hour)
 	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	policy.set(0) // A bridge that has not loaded the policy yet must keep the binding.
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	policy.set(time.Hour)
 	_, err := r.AllowClusterMove(t.Context(), "prod", "uid:c")
 	must.NoError(t, err)
 	expectNoTakeover(t, r)
@@ -199,9 +202,10 @@ type definedAccounts struct {
 	// unservable and servableErr are the results of CheckServable.
 	unservable               string
 	servableErr, describeErr error
+	admission                store.AdmissionFunc
 }
 
-func (definedAccounts) Admission() store.AdmissionFunc { return nil }
+func (d definedAccounts) Admission() store.AdmissionFunc { return d.admission }
 
 func (d definedAccounts) CheckServable(context.Context, string) (string, error) {
 	return d.unservable, d.servableErr
@@ -215,6 +219,9 @@ func TestAgentBinding_LimitsRemoval(t *testing.T) {
 	t.Parallel()
 	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
 	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	if reason := r.RemovalRejection("prod"); reason != "" {
+		t.Errorf("a user cannot remove a disconnected account: %s", reason)
+	}
 	addSession(r, "s", "prod")
 	for id, isAllowed := range map[string]bool{"owner": true, "other": false} {
 		reason, err := r.CheckAgentRemoval(t.Context(), "prod", identity.AgentKey{ID: id})

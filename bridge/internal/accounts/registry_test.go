@@ -41,6 +41,15 @@ func TestRegistry_WithDatabase(t *testing.T) {
 		"rejects case variants of Clouddriver accounts":   testCaseConflictWithClouddriver,
 		"limits the agents of managers and teams":         testRoleLimits,
 		"keeps managers from members of foreign groups":   testForeignGroupMember,
+		"a manager cannot change a foreign member":        testServedForeignMember,
+		"a manager keeps only its current assignments":    testServedAssignments,
+		"a manager loses an account to an operator":       testManagerOwnership,
+		"tokens of older teams count as teams":            testOlderTeamTokens,
+		"hides other accounts from a team":                testTeamCaseConflict,
+		"accepts nothing that it cannot check":            testFailedLookups,
+		"sends its settings with the verdict":             testVerdictSettings,
+		"a definition reserves its name":                  testDefinedName,
+		"pauses accounts that Armory serves":              testArmoryPause,
 		"keeps the last declaration that it could decode": testUndecodableRow,
 		"reports a failure of any statement":              testStatementFailures,
 		"ignores fields from a newer bridge":              testUnknownFields,
@@ -427,6 +436,7 @@ func testStatementFailures(t *testing.T, d *storetest.DB) {
 	opts.Store, opts.Directory, opts.Cache = proxy.DB.Open(t), newDirectory(t, proxy.DB, "b"), &fakeCache{}
 	opts.ApplicationsTable, opts.ClustersTable = "cats_v1_applications", "cats_v1_clusters"
 	opts.Log = slog.New(slog.DiscardHandler)
+	opts.DisconnectedRetention = time.Hour
 	r, owner := accounts.New(opts), agentWithKey("owner")
 	declareName := func(name string) (any, error) {
 		return r.Declare(ctx, testAgent, owner, nil, []*linkv1.Account{{Name: name}})
@@ -444,6 +454,9 @@ func testStatementFailures(t *testing.T, d *storetest.DB) {
 		"AllowClusterMove":   func(name string) (any, error) { return r.AllowClusterMove(ctx, name, "uid:b") },
 		"Pause":              func(name string) (any, error) { return r.Pause(ctx, name) },
 		"ResumeAccount":      func(name string) (any, error) { return r.ResumeAccount(ctx, name) },
+		"Acknowledge":        func(name string) (any, error) { return r.Acknowledge(ctx, name) },
+		"RemoveExpired":      func(string) (any, error) { return nil, r.RemoveExpired(ctx) },
+		"ResumeRemovals":     func(string) (any, error) { return nil, r.ResumeRemovals(ctx) },
 		"SetFacts": func(name string) (any, error) {
 			return nil, r.SetFacts(ctx, &linkv1.Facts{Account: name, ServerVersion: "1"})
 		},
