@@ -2,12 +2,18 @@ package session
 
 import (
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/capacity"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 func TestExcessSessions_DrainsSessionsAboveShare(t *testing.T) {
@@ -159,5 +165,69 @@ func TestBalancer_FillsNewBridgeWithinMinute(t *testing.T) {
 	simulateBalancing(loads, time.Minute)
 	if loads[3] < 100 {
 		t.Errorf("after a minute, the bridges have %v agents", loads)
+	}
+}
+
+func TestBalancer_ExcludesFullBridgeFromShare(t *testing.T) {
+	peers := simulatedPeers([]int{100, 100, 0}, 0)
+	peers[0].address = unreachable.Host
+	peers[1].room = 0
+	if n := new(balancer).countSessionsToMove(time.Now(), 100, peers); n != 0 {
+		t.Errorf("%d agents are moved between two bridges with equal loads", n)
+	}
+}
+
+func TestBalancer_BacksOffIfDrainedAgentReturns(t *testing.T) {
+	s := newUnloadedService()
+	local := []*session{addIdleSession(t, s, "i", link.Current)}
+	b, drainedAt := newBalancer(s), time.Now()
+	b.drainedAt["i"] = drainedAt
+
+	if b.checkDrainedAgents(local, drainedAt.Add(reconnectCheckDelay-1)) || b.drainBackoff != balanceInterval {
+		t.Errorf("the agent was checked before it could reconnect; the backoff is %s", b.drainBackoff)
+	}
+	if !b.checkDrainedAgents(local, drainedAt.Add(reconnectCheckDelay)) || b.drainBackoff != time.Minute {
+		t.Errorf("the agent has returned, and the backoff is %s", b.drainBackoff)
+	}
+}
+
+func TestBalancer_MovesNoAgentDuringSurgeOrBackoff(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
+	startDirectory := func(name string) *directory.Directory {
+		dir := directory.New(directory.Options{Store: d.Open(t), BridgeName: name, Version: "1",
+			Log: slog.New(slog.DiscardHandler)})
+		stopped := make(chan error, 1)
+		go func() { stopped <- dir.Run(t.Context()) }()
+		t.Cleanup(func() { must.NoError(t, <-stopped) })
+		return dir
+	}
+	startDirectory("there")
+	here := startDirectory("here")
+	must.Eventually(t, 2*time.Minute, "both bridges are registered", func() bool {
+		return len(here.OtherBridges()) == 1 && here.CheckWritable(t.Context()) == nil
+	})
+
+	for name, c := range map[string]struct {
+		sessions       int
+		sinceLastDrain time.Duration
+		wantMoved      bool
+	}{
+		"steady":  {surgeThreshold, balanceInterval, true},
+		"surge":   {surgeThreshold + 1, balanceInterval, false},
+		"backoff": {surgeThreshold, balanceInterval - 1, false},
+	} {
+		s := newUnloadedService()
+		s.cfg.BridgeName, s.cfg.Directory = "here", here
+		for i := range c.sessions {
+			addIdleSession(t, s, fmt.Sprint("agent", i), link.Current)
+		}
+		b, now := newBalancer(s), time.Now()
+		b.lastDrainAt = now.Add(-c.sinceLastDrain)
+
+		b.rebalance(t.Context(), now)
+		if moved := c.sessions - len(s.activeSessions()); (moved > 0) != c.wantMoved {
+			t.Errorf("%s: %d agents were moved", name, moved)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"io"
 	"log/slog"
 	"math/big"
 	"net"
@@ -153,4 +154,27 @@ func TestHandshake_LogsFailureReason(t *testing.T) {
 			t.Errorf("%s: unexpected log: %s", name, &log)
 		}
 	}
+}
+
+func TestHandshake_PassesPlaintextWithoutTLSConfig(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// The data exceeds any TLS record, so a connection that waits for a handshake slot after one would stall.
+		data := "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + strings.Repeat("x", 1<<16)
+		agentConn, serverConn := net.Pipe()
+		defer serverConn.Close()
+		sent := make(chan error, 1)
+		go func() {
+			_, err := io.WriteString(agentConn, data)
+			sent <- errors.Join(err, agentConn.Close())
+		}()
+
+		conn, info, err := newUnloadedService().TransportCredentials(nil).ServerHandshake(serverConn)
+		must.NoError(t, err)
+		defer conn.Close()
+		got, err := io.ReadAll(conn)
+		if err != nil || string(got) != data || info.AuthType() != "insecure" {
+			t.Fatalf("got %d bytes and %v over a connection of type %q", len(got), err, info.AuthType())
+		}
+		must.NoError(t, <-sent)
+	})
 }

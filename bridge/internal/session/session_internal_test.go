@@ -3,12 +3,17 @@ package session
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/capacity"
@@ -145,5 +150,79 @@ func TestRepair_EndsOnlyAfterEveryRowGroupMatches(t *testing.T) {
 		if got := sess.confirmRepair(time.Now(), "a", r); got != c.want {
 			t.Errorf("%s: the repair ended: %t", name, got)
 		}
+	}
+}
+
+// brokenStream is a stream that fails between the header and the content of a message.
+type brokenStream struct {
+	rawStream
+
+	err error
+}
+
+func (s brokenStream) Read(int) (mem.BufferSlice, error) { return nil, s.err }
+
+// A truncated frame must look neither like an empty frame nor like the regular end of the stream.
+func TestReadFrame_RejectsTruncatedFrame(t *testing.T) {
+	for readErr, want := range map[error]codes.Code{
+		io.EOF:              codes.Internal,
+		io.ErrUnexpectedEOF: codes.Internal,
+		status.Error(codes.Canceled, "the agent disconnected"): codes.Canceled,
+	} {
+		err := readFrame(brokenStream{err: readErr}, messageHeader{4: 10}, link.MaxFrameBytes, &linkv1.SessionUp{})
+		if status.Code(err) != want {
+			t.Errorf("%v: got %v, want %s", readErr, err, want)
+		}
+	}
+}
+
+// addIdleSession registers an idle session whose agent has the given capability.
+func addIdleSession(t *testing.T, s *Service, instance string, capability link.Capability) *session {
+	t.Helper()
+	sess := newIdleSession(t, s, identity.Identity{Name: instance})
+	sess.secret = newSecret()
+	sess.agent = &linkv1.Agent{Instance: instance, Capability: uint32(capability)}
+	s.sessionsBySecret[sess.secret] = sess
+	return sess
+}
+
+func TestReevaluateRejectedAccounts_SkipsAcceptedAccounts(t *testing.T) {
+	for _, isAccepted := range []bool{true, false} {
+		s := newUnloadedService()
+		sess := addIdleSession(t, s, "i", link.Current)
+		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.DeclareDone(now, nil, nil) })
+		sess.pendingActions = nil
+		sess.declaredAccounts = map[string]bool{"a": false}
+		sess.accounts.ensure("a").isAccepted = isAccepted
+
+		s.ReevaluateRejectedAccounts()
+		isReevaluated := slices.ContainsFunc(sess.pendingActions, func(action link.Action) bool {
+			_, isDeclare := action.(link.Declare)
+			return isDeclare
+		})
+		if isReevaluated == isAccepted {
+			t.Errorf("accepted %t: got the actions %v", isAccepted, sess.pendingActions)
+		}
+	}
+}
+
+func TestAccessReport_OutlastsClusterInfoWithoutReport(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
+	sess.accounts.ensure("a").isAccepted = true
+
+	sess.rememberAccessReport(&linkv1.Facts{Account: "a", Access: &linkv1.AccessReport{Failure: "forbidden"}})
+	sess.rememberAccessReport(&linkv1.Facts{Account: "a"})
+	if got := sess.latestAccessReport("a"); got.GetFailure() != "forbidden" {
+		t.Errorf("got %v, want the earlier report", got)
+	}
+}
+
+func TestRestoreListFailures_WritesNothingWithoutStoredClusterInfo(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
+	sess.accounts.ensure("a").health = &reportedHealth{listFailures: []*linkv1.ListFailure{{Type: "pod"}}}
+
+	sess.restoreListFailures("a")
+	if len(sess.pendingActions) > 0 {
+		t.Errorf("got the actions %v", sess.pendingActions)
 	}
 }
