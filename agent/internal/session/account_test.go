@@ -156,3 +156,18 @@ func TestSession_IgnoresQueuedActionsAfterRemovalOrDisconnect(t *testing.T) {
 		}
 	}
 }
+
+func TestFetch_SkipsInvalidKey(t *testing.T) {
+	a, backend := newAttachedAccount(t)
+	var got []cats.Key
+	backend.fetch = func(_ context.Context, _ cats.Type, keys []cats.Key,
+		_ func(cats.Key, map[string]any, error) error) error {
+		got = keys
+		return nil
+	}
+
+	a.session.fetch(t.Context(), link.Fetch{Account: "a", Type: "pod", Keys: []string{"no-scope", "n/web"}})
+	if want := []cats.Key{{Type: "pod", Scope: "n", Name: "web"}}; !slices.Equal(got, want) {
+		t.Errorf("fetched %v, want %v", got, want)
+	}
+}

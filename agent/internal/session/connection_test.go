@@ -3,14 +3,17 @@ package session
 import (
 	"crypto/tls"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/fairlead/fairlead/internal/testing/fakeproxy"
 	"github.com/fairlead/fairlead/internal/testing/grpctest"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 )
 
 func TestConnection_PresentsCertificateOnlyToBridge(t *testing.T) {
@@ -38,6 +41,28 @@ func TestConnection_PresentsCertificateOnlyToBridge(t *testing.T) {
 		})
 		if got := must.Receive(t, waitTimeout, "the handshake", hasCertificate); got == isProxy {
 			t.Errorf("proxy %t: presented a certificate: %t", isProxy, got)
+		}
+	}
+}
+
+// The agent must neither bypass its proxy or TLS settings for such an address, nor treat the failure as permanent.
+func TestConnection_DiscardsUnusableAddressFromBridge(t *testing.T) {
+	configured := unreachable.Address(t)
+	for name, c := range map[string]struct{ proxy, address, want string }{
+		"no port":       {"", unreachable.Host, "must be host:port"},
+		"invalid proxy": {"ftp://" + configured, fakeproxy.ProxiedAddress(configured), "invalid proxy URL"},
+	} {
+		setProxy(t, c.proxy)
+		cfg := leaveConfig(configured)
+		cfg.Plaintext, cfg.NoProxy = false, c.proxy == ""
+		cfg.Trust = TLSTrust{CAPin: newTestCA(t).pin()}
+		cfg.ServiceAccountToken = cfg.EnrollmentToken
+		s, err := New(cfg, nil)
+		must.NoError(t, err)
+
+		result := s.runConnection(t.Context(), t.Context(), c.address)
+		if result.permanentFailure || !strings.Contains(result.reason, c.want) {
+			t.Errorf("%s: got %+v", name, result)
 		}
 	}
 }

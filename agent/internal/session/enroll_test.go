@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -277,4 +278,16 @@ func TestSession_DoesNotConnectWithoutProxyToken(t *testing.T) {
 		cfg.ProxyTokenSource = &identity.TokenCommand{Path: command}
 	})
 	a.expectProblem("absent-command")
+}
+
+func TestEnsureCertificate_ReturnsErrorOfUnreadableStore(t *testing.T) {
+	b := newFakeBridge(t)
+	file := filepath.Join(t.TempDir(), "file")
+	must.NoError(t, os.WriteFile(file, nil, 0o600))
+	store := identity.FileStore(filepath.Join(file, "certificate.pem"))
+
+	s := newEnrollingSession(t, b, identity.NewCredential(store, "agent"), "token")
+	if _, err := s.ensureCertificate(t.Context(), b.address); !errors.Is(err, syscall.ENOTDIR) {
+		t.Errorf("got %v", err)
+	}
 }

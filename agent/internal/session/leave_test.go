@@ -2,7 +2,9 @@ package session
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -83,4 +86,14 @@ func TestDisconnectGracefully_TimesOutIfSessionStaysOpen(t *testing.T) {
 			t.Errorf("waited %s, want %s", waited, shutdownTimeout)
 		}
 	})
+}
+
+func TestLeave_FailsWithInvalidAddress(t *testing.T) {
+	cfg := leaveConfig(unreachable.Host) // The port is missing.
+	cfg.Plaintext = false
+
+	_, err := Leave(t.Context(), cfg, []string{"a"})
+	if addressErr := new(net.AddrError); !errors.As(err, &addressErr) {
+		t.Errorf("got %v", err)
+	}
 }

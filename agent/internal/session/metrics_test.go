@@ -1,6 +1,7 @@
 package session
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -80,5 +81,17 @@ func TestMetrics_RecordCommittedEvents(t *testing.T) {
 	}
 	if problems, err := promlint.NewWithMetricFamilies(families).Lint(); err != nil || len(problems) > 0 {
 		t.Error(problems, err)
+	}
+}
+
+func TestMetrics_LimitKindLabels(t *testing.T) {
+	limiter := kindLabelLimiter{seen: map[string]bool{}}
+	for i := range maxKindLabels {
+		limiter.label(strconv.Itoa(i))
+	}
+	for kind, want := range map[string]string{"0": "0", "new": "other"} {
+		if got := limiter.label(kind); got != want {
+			t.Errorf("kind %q has the label %q, want %q", kind, got, want)
+		}
 	}
 }

@@ -101,3 +101,19 @@ func TestReadiness_WaitsUntilBridgeAcceptsAccount(t *testing.T) {
 	p.sendAttached(1)
 	must.Eventually(t, waitTimeout, "the agent is ready", func() bool { return notReadyReason() == "" })
 }
+
+func TestStartupGate_IgnoresVerdictsOnceOpen(t *testing.T) {
+	var g startupGate
+	g.recordVerdict(&linkv1.AccountVerdict{Account: "rejected"})
+	if reason := g.check(time.Now(), nil, 1); reason != "" {
+		t.Fatal(reason)
+	}
+
+	if rejected, undecided := g.findUnaccepted([]string{"rejected", "new"}); len(rejected)+len(undecided) > 0 {
+		t.Errorf("got the problems %v and %v", rejected, undecided)
+	}
+	g.recordVerdict(&linkv1.AccountVerdict{Account: "new"})
+	if g.verdicts["new"] != nil {
+		t.Error("the open gate accumulates verdicts")
+	}
+}
