@@ -291,3 +291,27 @@ func TestHistory_PrunesAllExpiredRows(t *testing.T) {
 		t.Errorf("%d rows were pruned", database.pruned)
 	}
 }
+
+func TestTimeline_OmitsStepsThatDidNotHappen(t *testing.T) {
+	const unknown = -1
+	receivedAt := time.Now()
+	sentAt, resultAt := receivedAt.Add(time.Second), receivedAt.Add(8*time.Second)
+	for name, c := range map[string]struct {
+		sentAt, resultAt time.Time
+		outcome          *linkv1.Outcome
+		want             [3]time.Duration
+	}{
+		"not sent":  {want: [3]time.Duration{unknown, unknown, unknown}},
+		"no result": {sentAt: sentAt, want: [3]time.Duration{time.Second, unknown, unknown}},
+		"not started": {sentAt, resultAt, &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED},
+			[3]time.Duration{time.Second, unknown, unknown}},
+		"finished": {sentAt, resultAt, &linkv1.Outcome{WaitedMs: 2000, RanMs: 3000},
+			[3]time.Duration{time.Second, 4 * time.Second, 7 * time.Second}},
+	} {
+		record := &operationRecord{receivedAt: receivedAt, sentAt: c.sentAt, resultAt: c.resultAt, outcome: c.outcome}
+		sent, started, done := record.timeline()
+		if got := [3]time.Duration{sent, started, done}; got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

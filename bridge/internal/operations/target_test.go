@@ -54,3 +54,22 @@ func FuzzManifestsHaveAName(f *testing.F) {
 		}
 	})
 }
+
+func TestDescribe_NamesTargetOfDeleteAndLogs(t *testing.T) {
+	deletion := func(d *linkv1.Delete) *linkv1.Operation {
+		return &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: d}}
+	}
+	logs := func(l *linkv1.Logs) *linkv1.Operation {
+		return &linkv1.Operation{Operation: &linkv1.Operation_Logs{Logs: l}}
+	}
+	for want, op := range map[string]*linkv1.Operation{
+		"n/pod -l app=web": deletion(&linkv1.Delete{Namespace: "n", Kind: "pod", LabelSelector: "app=web"}),
+		"namespace shop":   deletion(&linkv1.Delete{Kind: "namespace", Name: "shop"}),
+		"n/pod web":        logs(&linkv1.Logs{Namespace: "n", Name: "web"}),
+		"n/job migrate":    logs(&linkv1.Logs{Namespace: "n", Kind: "job", Name: "migrate"}),
+	} {
+		if _, _, got := VerbAndTarget(t.Context(), op); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -25,3 +25,21 @@ func TestSplitClientFlags_LeavesJSONAndStandardInputForTheBridge(t *testing.T) {
 		}
 	}
 }
+
+func TestValidateVerb_AcceptsOnlyImplementedVerbs(t *testing.T) {
+	for line, isValid := range map[string]bool{"get pods": true, "describe pod web": true, "drain node": false} {
+		if err := SplitClientFlags(strings.Fields(line)).ValidateVerb(); (err == nil) != isValid {
+			t.Errorf("%s: got %v", line, err)
+		}
+	}
+}
+
+func TestValidateAsDescribe_NamesUnsupportedFlag(t *testing.T) {
+	if err := SplitClientFlags(strings.Fields("get pod web -n shop")).ValidateAsDescribe(); err != nil {
+		t.Error(err)
+	}
+	err := SplitClientFlags(strings.Fields("get pod web --unknown")).ValidateAsDescribe()
+	if err == nil || !strings.Contains(err.Error(), "--unknown") {
+		t.Errorf("got %v", err)
+	}
+}
