@@ -203,3 +203,16 @@ func BenchmarkAccountList(b *testing.B) {
 		nextMessage(b, list)
 	}
 }
+
+func TestAccountList_OmitsChangeThatPluginCannotSee(t *testing.T) {
+	before, after := newAccountWithKinds("a", true), newAccountWithKinds("a", true)
+	slices.Reverse(after.ClusterInfo.GetCustomResources())
+	feed := &changeFeed{next: call.AccountChanges{IsComplete: true, Accounts: []call.Account{before}}}
+	list := newCompactList(feed)
+	nextMessage(t, list)
+
+	feed.next.Accounts = []call.Account{after}
+	if got := nextMessage(t, list); !got.GetDelta() || len(got.GetAccounts()) > 0 {
+		t.Errorf("got %v, want an empty delta", got)
+	}
+}

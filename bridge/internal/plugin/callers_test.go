@@ -2,8 +2,10 @@ package plugin
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,4 +52,18 @@ func TestWaitForIdle_StopsAtDeadline(t *testing.T) {
 			t.Errorf("waited %s", got)
 		}
 	})
+}
+
+func TestActivity_ReportsOnlyRejectionsOfPlugin(t *testing.T) {
+	for userAgent, want := range map[string]error{userAgentPrefix + "1.0.0": os.ErrPermission, "curl/8": nil} {
+		synctest.Test(t, func(t *testing.T) {
+			tracker := NewCallTracker()
+			tracker.recordRejection(userAgent, os.ErrPermission)
+			time.Sleep(minRejectionPeriod)
+			tracker.recordRejection(userAgent, os.ErrPermission)
+			if got := tracker.Activity().Rejection; !errors.Is(got, want) {
+				t.Errorf("%s: got %v, want %v", userAgent, got, want)
+			}
+		})
+	}
 }

@@ -202,10 +202,11 @@ func TestNew_RejectsInvalidOptions(t *testing.T) {
 		}
 		return file
 	}
+	unused := filepath.Join(dir, "unused")
 	for _, test := range []struct{ address, file, want string }{
-		{"0.0.0.0:9092", "x", "set plugin.mutualTLS"},
-		{":9092", "x", "set plugin.mutualTLS"},
-		{"9092", "x", `plugin.address "9092": address 9092: missing port`},
+		{"0.0.0.0:9092", unused, "set plugin.mutualTLS"},
+		{":9092", unused, "set plugin.mutualTLS"},
+		{"9092", unused, `plugin.address "9092": address 9092: missing port`},
 		{"127.0.0.1:0", "", "plugin.secretFile is required"},
 		{"127.0.0.1:0", filepath.Join(dir, "missing", "secret"), "no such file or directory"},
 		{"127.0.0.1:0", write("short", "short\n", 0o600), "the secret is too short"},

@@ -194,3 +194,14 @@ func TestIdentityCheck_CancelsOperationsOfRevokedButNotOfExpiredCertificates(t *
 		}
 	})
 }
+
+func TestCertificateExpiry_IgnoresCallerWithoutExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracker, expiresAt := NewCallTracker(), time.Now().Add(time.Hour)
+		tracker.recordExpiry(identity.Identity{Name: "expiring", ExpiresAt: expiresAt})
+		tracker.recordExpiry(identity.Identity{Name: "permanent"})
+		if got := tracker.CertificateExpiry(); !got.Equal(expiresAt) {
+			t.Errorf("got %s, want %s", got, expiresAt)
+		}
+	})
+}
