@@ -2,9 +2,15 @@ package execute
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
+	"net/http"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -33,4 +39,89 @@ func TestDelete_ChecksPreconditions(t *testing.T) {
 			t.Errorf("UID %s and resourceVersion %s: got %v, want the reason %q", c.uid, c.version, o, c.want)
 		}
 	}
+}
+
+func TestDelete_WaitsUntilResourceIsGone(t *testing.T) {
+	const old = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","uid":"old","resourceVersion":"1"}}`
+	recreated := strings.Replace(old, "old", "new", 1)
+	exists, closeWatch := respondOK(old), respondOK("")
+	status := respondOK(`{"apiVersion":"v1","kind":"Status","status":"Success","details":{"uid":"old"}}`)
+	statusWithoutUID := respondOK(`{"apiVersion":"v1","kind":"Status","status":"Success"}`)
+	watchError := respondEvent("ERROR", statusJSON(http.StatusGone, metav1.StatusReasonExpired, injectedFault))
+	notAllowed := respondError(http.StatusMethodNotAllowed, metav1.StatusReasonMethodNotAllowed, injectedFault)
+	gracePeriod := slices.Repeat([]watchInterceptor{respondForbidden}, int(forbiddenGracePeriod/watchRetryDelay))
+
+	// The first response is for the delete. Each successful read is followed by a watch.
+	for name, responses := range map[string][]watchInterceptor{
+		"deleted during the watch":   {exists, exists, respondEvent("DELETED", old)},
+		"modified during the watch":  {exists, exists, respondEvent("MODIFIED", old), respondNotFound},
+		"recreated during the watch": {exists, exists, respondEvent("ADDED", recreated)},
+		"recreated before the read":  {exists, respondOK(recreated)},
+		"recreated after a status":   {status, respondOK(recreated)},
+		"unknown UID":                {statusWithoutUID, exists, respondEvent("MODIFIED", old), respondNotFound},
+		"failed read":                {exists, respondBadRequest, respondNotFound},
+		"closed watch":               {exists, exists, closeWatch, respondNotFound},
+		"expired watch":              {exists, exists, watchError, respondNotFound},
+		"forbidden watch":            {exists, exists, respondForbidden, respondNotFound},
+		"never readable":             {exists, respondForbidden},
+		"kind without reads":         {exists, notAllowed},
+		"no longer readable": slices.Concat([]watchInterceptor{exists, exists, closeWatch, respondForbidden},
+			gracePeriod),
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInMemory(t, func(_ *testing.T, f *diagnoseFixture) {
+				f.script(responses...)
+				f.mustRun(del("cm", "cm", "").op("default"))
+			})
+		})
+	}
+}
+
+func TestDelete_ReportsPartialFailureWithoutWaiting(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.create("default", configMap+strings.Replace(configMap, `"cm"`, `"other"`, 1))
+		f.script(forward, respondForbidden, forward)
+
+		outcome, _ := f.run(del("cm", "", "a=b").op("default"))
+
+		effects := outcome.GetEffects()
+		if !reportsInjectedFault(outcome) || len(effects) != 1 || effects[0].GetName() != "other" {
+			t.Errorf("got %v, want a failure and only the second deletion", outcome)
+		}
+	})
+}
+
+// A gateway or a disabled API responds with 404 although the resource exists.
+func TestDelete_DoesNotIgnoreMissingPath(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.script(func(http.RoundTripper, *http.Request) (*http.Response, error) {
+			return jsonResponse(http.StatusNotFound, "404 page not found")
+		})
+		if outcome, _ := f.run(del("cm", "cm", "", "--ignore-not-found=true").op("default")); hasSucceeded(outcome) {
+			t.Errorf("got %v", outcome)
+		}
+	})
+}
+
+func TestDelete_SendsOptions(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		var got metav1.DeleteOptions
+		f.intercept = func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			got = metav1.DeleteOptions{}
+			must.NoError(t, json.NewDecoder(r.Body).Decode(&got))
+			return respondNotFound(next, r)
+		}
+		background := new(metav1.DeletePropagationBackground)
+		for flag, want := range map[string]metav1.DeleteOptions{
+			"":                     {PropagationPolicy: background},
+			"--grace-period=0":     {PropagationPolicy: background, GracePeriodSeconds: new(int64(0))},
+			"--cascade=Orphan":     {PropagationPolicy: new(metav1.DeletePropagationOrphan)},
+			"--cascade=foreground": {PropagationPolicy: new(metav1.DeletePropagationForeground)},
+		} {
+			f.run(del("pod", "web", "", flag).op("default"))
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("%q (- want, + got):\n%s", flag, diff)
+			}
+		}
+	})
 }

@@ -3,6 +3,8 @@ package execute
 import (
 	"cmp"
 	"encoding/json"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,5 +52,48 @@ func TestGet_ReturnsResultOfDeletedJob(t *testing.T) {
 		if out := env.run(op); !strings.Contains(out.stdout+out.stderr, c.want) {
 			t.Errorf("%s: got %+v, want %s", name, out, c.want)
 		}
+	}
+}
+
+// NotFound fails the stage, so a Get must return another error while the Job's result may still be available.
+func TestGet_ReportsDeletedJobAsNotFoundOnlyIfResultIsLost(t *testing.T) {
+	const job = `{"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"a","deletionTimestamp":"2000-01-01T00:00:00Z"},
+"status":{"conditions":[{"type":"Complete","status":"True"}]}}`
+	complete := respondEvent("DELETED", job)
+	incomplete := respondEvent("DELETED", strings.Replace(job, "True", "False", 1))
+	expired := respondError(http.StatusGone, metav1.StatusReasonExpired, "too old resource version: 5 (7)")
+	silent := func(_ http.RoundTripper, r *http.Request) (*http.Response, error) {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	outage := slices.Repeat([]watchInterceptor{respondServerError}, maxReplayRetries+1)
+
+	for name, c := range map[string]struct {
+		kind    string
+		watches []watchInterceptor
+		want    metav1.StatusReason
+	}{
+		"transient error": {"job", []watchInterceptor{respondServerError, respondOK(""), complete}, ""},
+		"shorter history": {"job", []watchInterceptor{expired, complete}, ""},
+		"outage":          {"job", outage, metav1.StatusReasonInternalError},
+		"false condition": {"job", []watchInterceptor{incomplete}, metav1.StatusReasonNotFound},
+		"forbidden":       {"job", []watchInterceptor{respondForbidden}, metav1.StatusReasonNotFound},
+		"no history":      {"job", []watchInterceptor{expired, expired}, metav1.StatusReasonNotFound},
+		"no event":        {"job", []watchInterceptor{silent}, metav1.StatusReasonNotFound},
+		"another kind":    {"pod", nil, metav1.StatusReasonNotFound},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+				f.script(append([]watchInterceptor{forward}, c.watches...)...)
+				op := get(c.kind, "a").op("default")
+				op.GetGet().WaitAfterVersion = "5"
+
+				outcome, stdout := f.run(op)
+
+				if failureReason(outcome) != c.want || strings.Contains(stdout, "deletionTimestamp") {
+					t.Errorf("got %v and %q, want the reason %q", outcome, stdout, c.want)
+				}
+			})
+		})
 	}
 }
