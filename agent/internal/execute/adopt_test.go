@@ -2,14 +2,18 @@ package execute
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -373,4 +377,96 @@ func TestApply_AcceptsExportedManifests(t *testing.T) {
 	if got := env.kubectl(env.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
 		t.Errorf("a field that was removed from the manifest still exists: %s", got)
 	}
+}
+
+func TestAdopt_SelectsOnlyPreviousSpinnakerManagers(t *testing.T) {
+	const previous = `{"manager":"old","operation":"Apply","apiVersion":"v1","fieldsType":"FieldsV1",
+"fieldsV1":{"f:metadata":{"f:annotations":{"f:moniker.spinnaker.io/application":{}}}}}`
+	variant := func(entry, from, to string) string { return strings.Replace(entry, from, to, 1) }
+	clientSide := variant(variant(previous, "Apply", "Update"), "moniker.spinnaker.io/application",
+		corev1.LastAppliedConfigAnnotation)
+	requested := targetFieldManager{name: "new", operation: metav1.ManagedFieldsOperationApply}
+	emulated := requested
+	emulated.adoptsClientSide = true
+
+	for name, c := range map[string]struct {
+		target targetFieldManager
+		entry  string
+		want   bool
+	}{
+		"previous manager":           {requested, previous, true},
+		"same manager":               {requested, variant(previous, "old", "new"), false},
+		"same name in another mode":  {newClientSideTarget("old"), previous, true},
+		"another tool":               {requested, variant(previous, "moniker.spinnaker.io", "example.com"), false},
+		"controller":                 {requested, variant(previous, "Apply", "Update"), false},
+		"subresource":                {requested, variant(previous, "{", `{"subresource":"status",`), false},
+		"another API version":        {requested, variant(previous, "v1", "v2"), false},
+		"client-side, for kubectl":   {requested, clientSide, false},
+		"client-side, for the agent": {emulated, clientSide, true},
+		"client-side subresource":    {emulated, variant(clientSide, "{", `{"subresource":"status",`), false},
+	} {
+		live := &unstructured.Unstructured{}
+		must.NoError(t, live.UnmarshalJSON(
+			[]byte(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"managedFields":[`+c.entry+`]}}`)))
+		owners, err := fieldOwners(live)
+		must.NoError(t, err)
+		if got := c.target.shouldAdopt(owners[0], live); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+// Without the transfer, a server-side apply would succeed and keep the fields that the manifest has dropped.
+func TestAdopt_FailedTransferFailsOnlyServerSideApply(t *testing.T) {
+	serverSide, clientSide := apply(spinnakerConfigMap("a"), "--server-side"), apply(spinnakerConfigMap("a"))
+	conflicts := slices.Repeat([]watchInterceptor{forward, respondConflict}, maxAdoptAttempts)
+	unreadableOwners := respondOK(`{"apiVersion":"v1","kind":"ConfigMap",
+"metadata":{"name":"cm","managedFields":[{"fieldsV1":{"k:invalid":{}}}]}}`)
+
+	for name, c := range map[string]struct {
+		change      step
+		responses   []watchInterceptor
+		wantSuccess bool
+	}{
+		"server-side, rejected":          {serverSide, []watchInterceptor{forward, respondBadRequest}, false},
+		"server-side, conflicts":         {serverSide, conflicts, false},
+		"server-side, unreadable owners": {serverSide, []watchInterceptor{unreadableOwners}, false},
+		"client-side, unreadable owners": {clientSide, []watchInterceptor{unreadableOwners}, false},
+		"client-side, rejected":          {clientSide, []watchInterceptor{forward, forward, respondBadRequest}, true},
+		"client-side, failed read": {
+			clientSide, []watchInterceptor{forward, forward, respondConflict, respondBadRequest}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+				f.mustRun(apply(spinnakerConfigMap("a", "b"), "--server-side", "--field-manager=old").op("default"))
+				f.script(c.responses...)
+
+				outcome, _ := f.run(c.change.op("default"))
+
+				hasWarning := strings.Contains(strings.Join(outcome.GetWarnings(), "\n"), injectedFault)
+				if hasSucceeded(outcome) != c.wantSuccess || hasWarning != c.wantSuccess {
+					t.Errorf("got %v", outcome)
+				}
+			})
+		})
+	}
+}
+
+func TestAdopt_KeepsOwnerThatWasAddedDuringTransfer(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.mustRun(apply(spinnakerConfigMap("a"), "--server-side", "--field-manager=old").op("default"))
+		f.interceptRequest(1, func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			f.intercept = nil
+			f.mustRun(apply(configMapWithKeys("", "b"), "--server-side", "--field-manager=operator").op("default"))
+			return next.RoundTrip(r)
+		})
+
+		f.mustRun(apply(spinnakerConfigMap("a"), "--server-side").op("default"))
+
+		op := get("cm", "cm").op("default")
+		op.GetGet().ManagedFields = true
+		if got := f.mustRun(op); !strings.Contains(got, `"operator"`) || strings.Contains(got, `"old"`) {
+			t.Errorf("got %s, want the operator's entry, and none of the previous manager", got)
+		}
+	})
 }
