@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -393,4 +394,44 @@ type fixedDate string
 
 func (d fixedDate) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{Header: http.Header{"Date": {string(d)}}, Body: http.NoBody}, nil
+}
+
+func TestDiagnose_DoesNotConfirmWorkloadAfterFailedList(t *testing.T) {
+	const ready = `{"apiVersion":"apps/v1","kind":"KIND","metadata":{"name":"web","generation":1},
+"spec":{"replicas":1,"selector":{"matchLabels":{"app":"web"}}},
+"status":{"observedGeneration":1,"replicas":1,"updatedReplicas":1,"readyReplicas":1,"availableReplicas":1,
+"fullyLabeledReplicas":1}}`
+	const address = "private.example.com"
+	disconnect := func(http.RoundTripper, *http.Request) (*http.Response, error) { return nil, errors.New(address) }
+	unpaginated := respondOK(`{"items":[{}` + strings.Repeat(",{}", maxDiagnosePages*listPageSize) + `]}`)
+
+	for name, c := range map[string]struct {
+		kind string
+		list watchInterceptor
+		want linkv1.Cause_Type
+	}{
+		"ReplicaSets":      {"Deployment", respondServerError, linkv1.Cause_TYPE_UNCONFIRMED},
+		"connection error": {"ReplicaSet", disconnect, linkv1.Cause_TYPE_UNCONFIRMED},
+		"interrupted":      {"ReplicaSet", interruptResponse, linkv1.Cause_TYPE_UNCONFIRMED},
+		"malformed pod":    {"ReplicaSet", respondOK(`{"items":[{"status":1}]}`), linkv1.Cause_TYPE_UNCONFIRMED},
+		"too many pods":    {kind: "ReplicaSet", list: unpaginated}, // A retry would fail in the same way.
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+				f.script(respondOK(strings.Replace(ready, "KIND", c.kind, 1)), c.list)
+				op := get(c.kind, "web").op("default")
+				op.GetGet().Diagnose = true
+
+				outcome, _ := f.run(op)
+
+				var got linkv1.Cause_Type
+				for _, cause := range outcome.GetCauses() {
+					got = cause.GetType()
+				}
+				if got != c.want || outcome.RestartCount != nil || strings.Contains(outcome.String(), address) {
+					t.Errorf("got %v, want the cause %s without a restart count or an address", outcome, c.want)
+				}
+			})
+		})
+	}
 }

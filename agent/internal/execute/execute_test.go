@@ -21,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"google.golang.org/protobuf/proto"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 )
@@ -383,4 +384,23 @@ func TestSchemas_AreSharedBetweenAccounts(t *testing.T) {
 	if len(schemas.byDigest) != 1 {
 		t.Errorf("%d documents are kept", len(schemas.byDigest))
 	}
+}
+
+// A frame with invalid UTF-8 cannot be sent, so the bridge would never learn the outcome.
+func TestRun_ReturnsValidUTF8(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.script(func(http.RoundTripper, *http.Request) (*http.Response, error) {
+			return nil, errors.New("truncated \xe2\x82")
+		})
+		outcome, _ := f.run(create(configMap, "").op("default"))
+		if _, err := proto.Marshal(outcome); err != nil || hasSucceeded(outcome) {
+			t.Errorf("got %v, which is encoded with the error %v", outcome, err)
+		}
+	})
+
+	outcome := &linkv1.Outcome{Warnings: []string{"\xff"}, Notes: []string{"\xff"},
+		Failures: []*linkv1.Failure{{Reason: "\xff"}}}
+	sanitizeOutcome(outcome)
+	_, err := proto.Marshal(outcome)
+	must.NoError(t, err)
 }

@@ -57,3 +57,39 @@ func TestRun_ImpersonatesCaller(t *testing.T) {
 		t.Errorf("as a user with a control character: %s", out.stderr)
 	}
 }
+
+func TestRun_RequiresUserOnlyForChanges(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		namespace := f.newSampleNamespace()
+		f.impersonation = config.Impersonation{Enabled: true}
+		for _, s := range sampleReads {
+			f.mustRun(s.op(namespace))
+		}
+		for name, s := range sampleChanges {
+			if outcome, _ := f.run(s.op(namespace)); hasSucceeded(outcome) || len(f.requests) > 0 {
+				t.Errorf("%s: got %v after the requests %q", name, outcome, f.permissions())
+			}
+		}
+	})
+}
+
+func TestRun_ImpersonatesCallerInEveryRequest(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		for _, steps := range []map[string]step{sampleReads, sampleChanges} {
+			for name, s := range steps {
+				f.impersonation = config.Impersonation{}
+				op := s.op(f.newSampleNamespace())
+				op.Caller = &linkv1.Caller{User: "alice"}
+				f.impersonation.Enabled = true
+
+				f.mustRun(op)
+
+				for _, r := range f.requests {
+					if user := r.Header.Get("Impersonate-User"); user != "alice" {
+						t.Errorf("%s: %s %s impersonates %q", name, r.Method, r.URL, user)
+					}
+				}
+			}
+		}
+	})
+}

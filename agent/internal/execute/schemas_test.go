@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/kube-openapi/pkg/spec3"
 )
 
 func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
@@ -100,5 +101,19 @@ func TestSchemas_CachedDocumentDoesNotWaitForDownload(t *testing.T) {
 	cancel() // A wait for the lock now fails.
 	if _, err := root.GVSpec(apps); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestSchemaCache_EvictsLeastRecentlyUsedDocument(t *testing.T) {
+	cache := NewSchemaCache()
+	for i := range byte(maxCachedSchemas) {
+		cache.put(schemaDigest{i}, &spec3.OpenAPI{})
+	}
+	cache.get(schemaDigest{0})
+
+	cache.put(schemaDigest{maxCachedSchemas}, &spec3.OpenAPI{})
+
+	if len(cache.byDigest) != maxCachedSchemas || cache.get(schemaDigest{1}) != nil {
+		t.Errorf("got %d documents, want %d without the second one", len(cache.byDigest), maxCachedSchemas)
 	}
 }
