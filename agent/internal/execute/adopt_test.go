@@ -470,3 +470,30 @@ func TestAdopt_KeepsOwnerThatWasAddedDuringTransfer(t *testing.T) {
 		}
 	})
 }
+
+func TestAdopt_KeepsListItemsOfOtherManagers(t *testing.T) {
+	manifest := func(annotations, finalizers, ports string) string {
+		return `{"apiVersion":"v1","kind":"Service","metadata":{"name":"web",` + annotations +
+			`,"finalizers":[` + finalizers + `]},"spec":{"ports":[` + ports + `]}}`
+	}
+	previous := manifest(spinnakerAnnotations, `"example.com/dropped","example.com/shared"`,
+		`{"name":"kept","port":1},{"name":"dropped","port":2}`)
+	injected := manifest(`"labels":{}`, `"example.com/shared","example.com/injected"`, `{"name":"injected","port":3}`)
+	next := manifest(spinnakerAnnotations, "", `{"name":"kept","port":1}`)
+
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.mustRun(apply(previous, "--server-side", "--field-manager=old").op("default"))
+		f.mustRun(apply(injected, "--server-side", "--field-manager=operator").op("default"))
+
+		got := f.mustRun(apply(next).op("default"))
+
+		for item, want := range map[string]bool{
+			`"example.com/dropped"`: false, `"example.com/shared"`: true, `"example.com/injected"`: true,
+			`"dropped"`: false, `"kept"`: true, `"injected"`: true,
+		} {
+			if strings.Contains(got, item) != want {
+				t.Errorf("%s exists: got %t, want %t in %s", item, !want, want, got)
+			}
+		}
+	})
+}

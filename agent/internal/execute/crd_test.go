@@ -2,8 +2,11 @@ package execute
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // A deployment applies a custom resource immediately after its CRD.
@@ -39,5 +42,36 @@ func TestApply_SucceedsWhenAdoptionFails(t *testing.T) {
 	}
 	if got := env.run(get("deployment", "web").op(env.agentNS)); got.exitCode != 0 || !strings.Contains(got.stdout, "i:3") {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestWrite_WaitsUntilDiscoveryListsCRD(t *testing.T) {
+	const discoveryDelay = time.Second
+	crd := widgetDefinition{"Widget", "widgets", "Namespaced", []string{"v1", "v2"}, false, "toys"}.crd()
+	crd = strings.Replace(crd, `"v2","served":true`, `"v2","served":false`, 1)
+
+	for path, status := range map[string]int{"/apis/example.com/v1": http.StatusNotFound, "/apis": http.StatusNotModified} {
+		synctest.Test(t, func(t *testing.T) {
+			var start time.Time
+			env := newUnwatchedEnv(t, newInMemoryCluster(t), func(r *http.Request) *http.Response {
+				if r.URL.Path != path || time.Since(start) >= discoveryDelay {
+					return nil
+				}
+				return &http.Response{StatusCode: status, Body: http.NoBody, Request: r}
+			})
+			env.mustRun(list("cm", "", ""))
+
+			steps := []step{create(crd, "")}
+			if path != "/apis" { // Aggregated discovery is outdated only for a new kind.
+				steps = append(steps, apply(crd), replace(crd))
+			}
+			for _, s := range steps {
+				start = time.Now()
+				env.mustRun(s)
+				if waited := time.Since(start); waited < discoveryDelay || waited >= crdServedTimeout {
+					t.Errorf("%s waited %s for %s, want %s", s.arguments[0], waited, path, discoveryDelay)
+				}
+			}
+		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -122,6 +123,24 @@ func TestDelete_SendsOptions(t *testing.T) {
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("%q (- want, + got):\n%s", flag, diff)
 			}
+		}
+	})
+}
+
+func TestDelete_DoesNotSucceedWhileResourceIsUnreadable(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.create("default", configMap)
+		f.intercept = func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodGet {
+				return respondServerError(next, r)
+			}
+			return next.RoundTrip(r)
+		}
+
+		outcome := f.Run(must.Context(t, time.Minute), del("cm", "cm", "").op("default"), io.Discard)
+
+		if outcome.GetState() != linkv1.Outcome_STATE_CANCELLED || len(outcome.GetEffects()) != 1 {
+			t.Errorf("got %v, want a timeout and the accepted deletion", outcome)
 		}
 	})
 }

@@ -435,3 +435,18 @@ func TestDiagnose_DoesNotConfirmWorkloadAfterFailedList(t *testing.T) {
 		})
 	}
 }
+
+// Only the response for a bare Pod's events has the API server's time, which is needed for the Pod's uptime.
+func TestDiagnose_DoesNotConfirmPodWithoutServerTime(t *testing.T) {
+	const ready = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"web"},
+"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.script(respondOK(ready), func(http.RoundTripper, *http.Request) (*http.Response, error) {
+			return nil, errors.New(injectedFault)
+		})
+		causes := f.get("default", "Pod", 0)
+		if len(causes) != 1 || causes[0].GetType() != linkv1.Cause_TYPE_UNCONFIRMED {
+			t.Errorf("got %v, want an unconfirmed cause", causes)
+		}
+	})
+}

@@ -48,6 +48,8 @@ func TestRun_RejectsInvalidOperationWithoutWriting(t *testing.T) {
 		"negative revision":     rolloutHistory("deployment", "web", -1).op(env.agentNS),
 		"list without kinds":    {Operation: &linkv1.Operation_List{List: &linkv1.List{}}},
 		"table of unknown kind": tables,
+		"table of unknown name": getByNames(nil, "nothing/a").asTable().op(env.agentNS),
+		"negative undo":         rolloutUndo("deployment", "web", -1).op(env.agentNS),
 	} {
 		outcome := observed.execute(t.Context(), op, io.Discard)
 		if count := writes.Swap(0); count > 0 || len(outcome.GetFailures()) == 0 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -19,31 +20,35 @@ import (
 	"github.com/fairlead/fairlead/testenv/embedded"
 )
 
-// runInMemory runs test with a fake clock, and an embedded cluster that is called without a connection. The cluster
-// cannot stream, so the test must intercept every watch.
+// newInMemoryCluster returns an embedded cluster that is called without a connection, so that it works with a fake
+// clock. The cluster cannot stream, so the test must intercept every watch.
+func newInMemoryCluster(t *testing.T) *rest.Config {
+	t.Helper()
+	server, err := embedded.New(unreachable.Host + ":6443")
+	must.NoError(t, err)
+	kubeconfig, err := server.Kubeconfig()
+	must.NoError(t, err)
+	restConfig, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	must.NoError(t, err)
+
+	restConfig.Wrap(func(http.RoundTripper) http.RoundTripper {
+		return roundTripFunc(func(r *http.Request) (*http.Response, error) {
+			r = r.Clone(r.Context())
+			if r.Body == nil {
+				r.Body = http.NoBody
+			}
+			recorder := httptest.NewRecorder()
+			server.ServeHTTP(recorder, r)
+			return recorder.Result(), nil
+		})
+	})
+	return restConfig
+}
+
+// runInMemory runs test with a fake clock and a new in-memory cluster.
 func runInMemory(t *testing.T, test func(*testing.T, *diagnoseFixture)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		server, err := embedded.New(unreachable.Host + ":6443")
-		must.NoError(t, err)
-		kubeconfig, err := server.Kubeconfig()
-		must.NoError(t, err)
-		restConfig, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
-		must.NoError(t, err)
-
-		restConfig.Wrap(func(http.RoundTripper) http.RoundTripper {
-			return roundTripFunc(func(r *http.Request) (*http.Response, error) {
-				r = r.Clone(r.Context())
-				if r.Body == nil {
-					r.Body = http.NoBody
-				}
-				recorder := httptest.NewRecorder()
-				server.ServeHTTP(recorder, r)
-				return recorder.Result(), nil
-			})
-		})
-		test(t, newDiagnoseFixture(t, restConfig))
-	})
+	synctest.Test(t, func(t *testing.T) { test(t, newDiagnoseFixture(t, newInMemoryCluster(t))) })
 }
 
 // run returns the outcome and the output of op, and records its requests.

@@ -71,3 +71,18 @@ func lastAppliedOf(t *testing.T, output string) map[string]any {
 	}
 	return nil
 }
+
+func TestRead_RestoresLastAppliedOnlyForLargeVersions(t *testing.T) {
+	const versioned = `"annotations":{"artifact.spinnaker.io/version":"v000"}`
+	for name, manifest := range map[string]string{
+		"small":       largeConfigMap(versioned),
+		"unversioned": largeConfigMap(spinnakerAnnotations, "a", "b"),
+	} {
+		runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+			f.mustRun(apply(manifest, "--server-side").op("default"))
+			if got := lastAppliedOf(t, f.mustRun(get("cm", "big").op("default"))); got != nil {
+				t.Errorf("%s: got the last applied configuration %.200v", name, got)
+			}
+		})
+	}
+}

@@ -228,3 +228,12 @@ func TestTop_MatchesKubectl(t *testing.T) {
 		env.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 	}
 }
+
+func TestLogs_RejectInvalidStartTime(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		op := logs("web", "--since-time=yesterday").op(f.newSampleNamespace())
+		if outcome, _ := f.run(op); hasSucceeded(outcome) || len(f.requests) > 0 {
+			t.Errorf("got %v after the requests %q", outcome, f.permissions())
+		}
+	})
+}

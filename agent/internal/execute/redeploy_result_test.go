@@ -10,9 +10,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -113,25 +111,5 @@ func TestDryRunResult_FitsInFrame(t *testing.T) {
 	const overheadBytes = 200
 	if limit := maxDryRunMessageLength + maxDroppedFields*maxFieldPathBytes + overheadBytes; len(encoded) > limit {
 		t.Errorf("the result has %d bytes, want at most %d", len(encoded), limit)
-	}
-}
-
-func TestLastAppliedManifest_DescribesOnlyLiveResource(t *testing.T) {
-	const current = `{"apiVersion":"v1","kind":"ConfigMap",
-"metadata":{"name":"a","namespace":"live","uid":"live","resourceVersion":"live"}}`
-	want := &unstructured.Unstructured{}
-	must.NoError(t, want.UnmarshalJSON([]byte(current)))
-
-	for lastApplied, want := range map[string]*unstructured.Unstructured{
-		strings.ReplaceAll(current, "live", "exported"):    want,
-		strings.Replace(current, `"a"`, `"b"`, 1):          nil,
-		strings.Replace(current, "ConfigMap", "Secret", 1): nil,
-	} {
-		live := &unstructured.Unstructured{}
-		must.NoError(t, live.UnmarshalJSON([]byte(current)))
-		live.SetAnnotations(map[string]string{corev1.LastAppliedConfigAnnotation: lastApplied})
-		if diff := cmp.Diff(want, lastAppliedManifest(live)); diff != "" {
-			t.Errorf("%s (- want, + got):\n%s", lastApplied, diff)
-		}
 	}
 }

@@ -215,6 +215,7 @@ func TestList_FailsUnlessEveryPageIsComplete(t *testing.T) {
 		"expired":   respondError(http.StatusGone, metav1.StatusReasonExpired, injectedFault),
 		"truncated": respondOK(`{"items":[{"metadata":{"name":"b"}}`),
 		"malformed": respondOK(`<html>`),
+		"overflow":  respondOK(`{"items":[{"size":1e999}]}`),
 	} {
 		for i, s := range []step{list("cm", "", ""), list("cm", "", "").asTable(), del("cm", "", "a=b")} {
 			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
@@ -250,4 +251,13 @@ func TestWrite_LimitsRetriesAfterConflicts(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWrite_ReportsValidationErrorWithoutDetails(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.script(respondError(http.StatusUnprocessableEntity, metav1.StatusReasonInvalid, injectedFault))
+		if outcome, _ := f.run(create(configMap, "").op("default")); !reportsInjectedFault(outcome) {
+			t.Errorf("got %v", outcome)
+		}
+	})
 }
