@@ -457,7 +457,7 @@ func TestAdopt_KeepsOwnerThatWasAddedDuringTransfer(t *testing.T) {
 		f.mustRun(apply(spinnakerConfigMap("a"), "--server-side", "--field-manager=old").op("default"))
 		f.interceptRequest(1, func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 			f.intercept = nil
-			f.mustRun(apply(configMapWithKeys("", "b"), "--server-side", "--field-manager=operator").op("default"))
+			f.mustRun(patch("cm", "cm", "merge", `{"data":{"b":"c"}}`, false).op("default"))
 			return next.RoundTrip(r)
 		})
 
@@ -465,8 +465,8 @@ func TestAdopt_KeepsOwnerThatWasAddedDuringTransfer(t *testing.T) {
 
 		op := get("cm", "cm").op("default")
 		op.GetGet().ManagedFields = true
-		if got := f.mustRun(op); !strings.Contains(got, `"operator"`) || strings.Contains(got, `"old"`) {
-			t.Errorf("got %s, want the operator's entry, and none of the previous manager", got)
+		if got := f.mustRun(op); !strings.Contains(got, `"kubectl-patch"`) || strings.Contains(got, `"old"`) {
+			t.Errorf("got %s, want the manager of the patch, but not the previous manager", got)
 		}
 	})
 }
@@ -482,8 +482,9 @@ func TestAdopt_KeepsListItemsOfOtherManagers(t *testing.T) {
 	next := manifest(spinnakerAnnotations, "", `{"name":"kept","port":1}`)
 
 	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
-		f.mustRun(apply(previous, "--server-side", "--field-manager=old").op("default"))
+		// The operator is first, because its apply would adopt the fields of an existing Spinnaker manager.
 		f.mustRun(apply(injected, "--server-side", "--field-manager=operator").op("default"))
+		f.mustRun(apply(previous, "--server-side", "--field-manager=old").op("default"))
 
 		got := f.mustRun(apply(next).op("default"))
 
@@ -494,6 +495,22 @@ func TestAdopt_KeepsListItemsOfOtherManagers(t *testing.T) {
 			if strings.Contains(got, item) != want {
 				t.Errorf("%s exists: got %t, want %t in %s", item, !want, want, got)
 			}
+		}
+	})
+}
+
+func TestAdopt_KeepsFieldsThatOthersAddedToListItem(t *testing.T) {
+	const requests = `,"resources":{"requests":{"cpu":"1"}}`
+	const limits = `{"spec":{"template":{"spec":{"containers":[{"name":"c","resources":{"limits":{"cpu":"2"}}}]}}}}`
+	previous := strings.Replace(deployment("web", "i", 0, requests), `"labels"`, spinnakerAnnotations+`,"labels"`, 1)
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.mustRun(apply(previous, "--server-side", "--field-manager=old").op("default"))
+		f.mustRun(patch("deploy", "web", "strategic", limits, false).op("default"))
+
+		got := f.mustRun(apply(deployment("web", "i", 0, "")).op("default"))
+
+		if !strings.Contains(got, `"resources":{"limits":{"cpu":"2"}}`) {
+			t.Errorf("got %s, want only the limits", got)
 		}
 	})
 }

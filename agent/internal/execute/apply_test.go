@@ -57,3 +57,10 @@ func TestApply_CountsCreatedResources(t *testing.T) {
 		}
 	}
 }
+
+// The API server drops an oversized last-applied annotation only for the field manager "kubectl".
+func TestApply_OmitsOversizedLastAppliedForAnyManager(t *testing.T) {
+	runInMemory(t, func(_ *testing.T, f *diagnoseFixture) {
+		f.mustRun(apply(largeConfigMap(spinnakerAnnotations, "a", "b"), "--field-manager=spinnaker").op("default"))
+	})
+}

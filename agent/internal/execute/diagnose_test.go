@@ -195,6 +195,9 @@ func TestDiagnose_FindsCausesWithViewRole(t *testing.T) {
 				t.Errorf("got %v, want the message %q and no log lines", cause, c.want)
 			}
 			f.get(namespace, c.kind, 5)
+			if c.tag == "missing" && slices.Contains(f.permissions(), "get pods/log") {
+				t.Error("the log of a container that never started was requested")
+			}
 			for _, r := range f.requests {
 				if !view[requiredPermission(r)] || !strings.Contains(r.URL.Path, "/namespaces/"+namespace+"/") {
 					t.Errorf("%s is outside the view role or the namespace", r.URL)

@@ -38,3 +38,15 @@ func TestRemoveGeneratedSelector_KeepsManualSelector(t *testing.T) {
 		t.Error("the selector was removed")
 	}
 }
+
+func TestDeployStrategyOf_FollowsAnnotations(t *testing.T) {
+	for annotation, want := range map[string]deployStrategy{
+		"replace": strategyReplace, "server-side-apply": strategyServerSideApply, "recreate": strategyApply,
+	} {
+		live := &unstructured.Unstructured{}
+		live.SetAnnotations(map[string]string{"strategy.spinnaker.io/" + annotation: "true"})
+		if got := deployStrategyOf(live); got != want {
+			t.Errorf("%s: got the strategy %d, want %d", annotation, got, want)
+		}
+	}
+}
