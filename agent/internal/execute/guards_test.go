@@ -27,7 +27,7 @@ func TestDryRun_DoesNotWaitForCRD(t *testing.T) {
 func TestRun_RejectsInvalidOperationWithoutWriting(t *testing.T) {
 	t.Parallel()
 	env := newTestEnv(t)
-	env.mustRun(apply(dryRunDeployment))
+	env.expectExit(apply(dryRunDeployment).op(env.agentNS), 0)
 	var writes atomic.Int64
 	observed := newUnwatchedEnv(t, loadAdminConfig(t, env.kubeconfig), func(r *http.Request) *http.Response {
 		if r.Method != http.MethodGet {
@@ -43,7 +43,7 @@ func TestRun_RejectsInvalidOperationWithoutWriting(t *testing.T) {
 		"delete without a name": del("deployment", "", " ").op(env.agentNS),
 		"unknown cascade":       oddCascade,
 		"unknown patch type":    patch("deployment", "web", "odd", "{}", false).op(env.agentNS),
-		"invalid patch":         patch("deployment", "web", "merge", "{", false).op(env.agentNS),
+		"invalid patch":         patch("deployment", "web", "merge", "a: b: c", false).op(env.agentNS),
 		"negative replicas":     scaleTo("deployment", "web", -1).op(env.agentNS),
 		"negative revision":     rolloutHistory("deployment", "web", -1).op(env.agentNS),
 		"list without kinds":    {Operation: &linkv1.Operation_List{List: &linkv1.List{}}},
@@ -55,13 +55,16 @@ func TestRun_RejectsInvalidOperationWithoutWriting(t *testing.T) {
 		if count := writes.Swap(0); count > 0 || len(outcome.GetFailures()) == 0 {
 			t.Errorf("%s: got %v after %d writes, want a failure and none", name, outcome, count)
 		}
+		if strings.Contains(outcome.String(), "bug in the agent") {
+			t.Errorf("%s: the operation panicked", name)
+		}
 	}
 }
 
 func TestRun_ReportsRejectedRequest(t *testing.T) {
 	t.Parallel()
 	env := newTestEnv(t)
-	env.mustRun(apply(dryRunDeployment))
+	env.expectExit(apply(dryRunDeployment).op(env.agentNS), 0)
 	tables := list("deployment", "", "").op(env.agentNS)
 	tables.GetList().Table = true
 	waitingDelete := del("deployment", "web", "").op(env.agentNS)
