@@ -50,7 +50,9 @@ func TestWrite_WaitsUntilDiscoveryListsCRD(t *testing.T) {
 	crd := widgetDefinition{"Widget", "widgets", "Namespaced", []string{"v1", "v2"}, false, "toys"}.crd()
 	crd = strings.Replace(crd, `"v2","served":true`, `"v2","served":false`, 1)
 
-	for path, status := range map[string]int{"/apis/example.com/v1": http.StatusNotFound, "/apis": http.StatusNotModified} {
+	for path, status := range map[string]int{
+		"/apis/example.com/v1": http.StatusNotFound, "/apis": http.StatusNotModified,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			var start time.Time
 			env := newUnwatchedEnv(t, newInMemoryCluster(t), func(r *http.Request) *http.Response {

@@ -150,3 +150,14 @@ func TestPrepareMerge_RemovesOnlyUnsharedFields(t *testing.T) {
 		})
 	}
 }
+
+// Both a client-side and a server-side deploy can have added items that the next deploy must remove.
+func TestMergeObjects_KeepsListItemsOfBothInputs(t *testing.T) {
+	withFinalizer := func(name string) map[string]any {
+		return map[string]any{"metadata": map[string]any{"finalizers": []any{name}}}
+	}
+	merged := mergeObjects(corev1.SchemeGroupVersion.WithKind("ConfigMap"), withFinalizer("a"), withFinalizer("b"))
+	if got := (&unstructured.Unstructured{Object: merged}).GetFinalizers(); len(got) != 2 {
+		t.Errorf("got the finalizers %q, want both", got)
+	}
+}

@@ -52,13 +52,15 @@ func TestDryRunRedeploy_ClassifiesFailures(t *testing.T) {
 		responses []watchInterceptor
 		want      linkv1.DryRunResult_State
 	}{
-		"rejected read":     {[]watchInterceptor{respondBadRequest}, unknown},
-		"retried reads":     {[]watchInterceptor{respondServerError, forward, respondServerError, forward, policy}, rejected},
-		"bad request":       {[]watchInterceptor{forward, forward, respondBadRequest}, rejected},
-		"too large":         {[]watchInterceptor{forward, forward, tooLarge}, rejected},
-		"admission":         {[]watchInterceptor{forward, forward, respondForbidden, allowed}, rejected},
-		"failed review":     {[]watchInterceptor{forward, forward, respondForbidden, respondBadRequest}, unknown},
-		"incomplete review": {[]watchInterceptor{forward, forward, respondForbidden, denied, respondBadRequest}, unknown},
+		"rejected read": {[]watchInterceptor{respondBadRequest}, unknown},
+		"retried reads": {
+			[]watchInterceptor{respondServerError, forward, respondServerError, forward, policy}, rejected},
+		"bad request":   {[]watchInterceptor{forward, forward, respondBadRequest}, rejected},
+		"too large":     {[]watchInterceptor{forward, forward, tooLarge}, rejected},
+		"admission":     {[]watchInterceptor{forward, forward, respondForbidden, allowed}, rejected},
+		"failed review": {[]watchInterceptor{forward, forward, respondForbidden, respondBadRequest}, unknown},
+		"incomplete review": {
+			[]watchInterceptor{forward, forward, respondForbidden, denied, respondBadRequest}, unknown},
 		"missing reference": {[]watchInterceptor{forward, forward, respondNotFound, allowed, allowed}, unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
