@@ -144,3 +144,13 @@ func TestDelete_DoesNotSucceedWhileResourceIsUnreadable(t *testing.T) {
 		}
 	})
 }
+
+func TestDelete_ReportsClusterScopedResourceWithoutNamespace(t *testing.T) {
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.create("", namespaceManifest("old"))
+		outcome, _ := f.run(del("namespace", "old", "", "--wait=false").op("default"))
+		if effects := outcome.GetEffects(); len(effects) != 1 || effects[0].GetNamespace() != "" {
+			t.Errorf("got %v, want one effect without a namespace", outcome)
+		}
+	})
+}
