@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -194,6 +195,9 @@ func TestDiagnose_FindsCausesWithViewRole(t *testing.T) {
 				t.Errorf("got %v, want the message %q and no log lines", cause, c.want)
 			}
 			f.get(namespace, c.kind, 5)
+			if c.tag == "missing" && slices.Contains(f.permissions(), "get pods/log") {
+				t.Error("the log of a container that never started was requested")
+			}
 			for _, r := range f.requests {
 				if !view[requiredPermission(r)] || !strings.Contains(r.URL.Path, "/namespaces/"+namespace+"/") {
 					t.Errorf("%s is outside the view role or the namespace", r.URL)
@@ -393,4 +397,59 @@ type fixedDate string
 
 func (d fixedDate) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{Header: http.Header{"Date": {string(d)}}, Body: http.NoBody}, nil
+}
+
+func TestDiagnose_DoesNotConfirmWorkloadAfterFailedList(t *testing.T) {
+	const ready = `{"apiVersion":"apps/v1","kind":"KIND","metadata":{"name":"web","generation":1},
+"spec":{"replicas":1,"selector":{"matchLabels":{"app":"web"}}},
+"status":{"observedGeneration":1,"replicas":1,"updatedReplicas":1,"readyReplicas":1,"availableReplicas":1,
+"fullyLabeledReplicas":1}}`
+	const address = "private.example.com"
+	disconnect := func(http.RoundTripper, *http.Request) (*http.Response, error) { return nil, errors.New(address) }
+	unpaginated := respondOK(`{"items":[{}` + strings.Repeat(",{}", maxDiagnosePages*listPageSize) + `]}`)
+
+	for name, c := range map[string]struct {
+		kind string
+		list watchInterceptor
+		want linkv1.Cause_Type
+	}{
+		"ReplicaSets":      {"Deployment", respondServerError, linkv1.Cause_TYPE_UNCONFIRMED},
+		"connection error": {"ReplicaSet", disconnect, linkv1.Cause_TYPE_UNCONFIRMED},
+		"interrupted":      {"ReplicaSet", interruptResponse, linkv1.Cause_TYPE_UNCONFIRMED},
+		"malformed pod":    {"ReplicaSet", respondOK(`{"items":[{"status":1}]}`), linkv1.Cause_TYPE_UNCONFIRMED},
+		"too many pods":    {kind: "ReplicaSet", list: unpaginated}, // A retry would fail in the same way.
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+				f.script(respondOK(strings.Replace(ready, "KIND", c.kind, 1)), c.list)
+				op := get(c.kind, "web").op("default")
+				op.GetGet().Diagnose = true
+
+				outcome, _ := f.run(op)
+
+				var got linkv1.Cause_Type
+				for _, cause := range outcome.GetCauses() {
+					got = cause.GetType()
+				}
+				if got != c.want || outcome.RestartCount != nil || strings.Contains(outcome.String(), address) {
+					t.Errorf("got %v, want the cause %s without a restart count or an address", outcome, c.want)
+				}
+			})
+		})
+	}
+}
+
+// Only the response for a bare Pod's events has the API server's time, which is needed for the Pod's uptime.
+func TestDiagnose_DoesNotConfirmPodWithoutServerTime(t *testing.T) {
+	const ready = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"web"},
+"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`
+	runInMemory(t, func(t *testing.T, f *diagnoseFixture) {
+		f.script(respondOK(ready), func(http.RoundTripper, *http.Request) (*http.Response, error) {
+			return nil, errors.New(injectedFault)
+		})
+		causes := f.get("default", "Pod", 0)
+		if len(causes) != 1 || causes[0].GetType() != linkv1.Cause_TYPE_UNCONFIRMED {
+			t.Errorf("got %v, want an unconfirmed cause", causes)
+		}
+	})
 }
