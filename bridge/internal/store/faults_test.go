@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // faultCase is a store operation that has several statements, or whose result a retry could corrupt.
@@ -167,3 +169,73 @@ func testFaultInjection(t *testing.T, d *storetest.DB) {
 	}
 	t.Logf("%d faults", injected)
 }
+
+// testWritesReportFailures reaches the statements that the arbitrary arguments of testEveryMethod do not reach.
+func testWritesReportFailures(t *testing.T, d *storetest.DB) {
+	proxy := d.NewFaultProxy(t)
+	s, ctx := proxy.DB.Open(t), t.Context()
+	check := func(name string, run func() error) {
+		t.Helper()
+		must.NoError(t, expectReportedFailures(t, proxy, name, run))
+	}
+	fence := store.Fence{Account: "a", HolderInstance: "i", Epoch: 2}
+	rows := []store.Row{{ID: "p", CachingAgent: "a/x", BodyHash: "1"}}
+
+	for range 2 { // The first round creates the rows, and the second round updates them.
+		check("PutAccount", func() error {
+			return errorOf(s.PutAccount(ctx, "a", "{}", "agent", store.AccountPreconditions{
+				Admission: func(string, bool) string { return "" }, AuditEntry: &store.AuditEntry{},
+			}))
+		})
+	}
+	check("UpdateDeclaration", func() error {
+		return errorOf(s.UpdateDeclaration(ctx, "a", func(store.Account) (string, error) { return "{}", nil }))
+	})
+	for _, instance := range []string{"other", "i"} {
+		check("AttachUnlessHeld", func() error {
+			return errorOf(s.AttachUnlessHeld(ctx, store.AttachRequest{Account: "a", Instance: instance}))
+		})
+	}
+
+	must.NoError(t, s.EnsureTables(ctx, podTable, podLinkTable))
+	for _, isMySQL := range []bool{false, true} {
+		s.SetMySQL(isMySQL)
+		check("WriteCache", func() error {
+			return errorOf(s.WriteCache(ctx, []store.Fence{fence}, func(map[string]bool) []store.TableChange {
+				return []store.TableChange{{
+					RowTable: podTable, RowsToPut: rows, RowsToDelete: []store.Row{{ID: "old"}},
+					LinkTable: podLinkTable, LinkUUIDsToDelete: []string{"old"},
+					LinksToPut:    []store.Link{{UUID: "1", RelAgent: "node:a/x", RelType: "node"}},
+					Revisions:     []store.RevisionKey{{Slot: 1, Account: "a"}},
+					IDsMayCollide: true, EvictedByClouddriver: true,
+				}}
+			}))
+		})
+	}
+	check("OrphanCandidates", func() error {
+		currentAgent := func(_, _ string) string { return "" }
+		return errorOf(s.OrphanCandidates(ctx, podLinkTable, true, []string{"a"}, currentAgent))
+	})
+	check("IndexRows", func() error { return s.IndexRows(ctx, fence, 1, podTable, rows) })
+	check("DeleteRevisions", func() error { return s.DeleteRevisions(ctx, fence) })
+	check("MarkAllRowsLost", func() error { return s.MarkAllRowsLost(ctx) })
+	check("PutMarker", func() error { return s.PutMarker(ctx, podTable, store.Row{ID: "m", CachingAgent: "bridge"}) })
+	check("Attach", func() error {
+		_, _, err := s.Attach(ctx, "a", "i", fence.Epoch)
+		return err
+	})
+	d.Exec(t, `INSERT INTO fairlead_return VALUES ('a', '', 'preparing', '', 1)`)
+	check("RetainRows", func() error { return s.RetainRows(ctx, podTable, "a", rows) })
+
+	must.NoError(t, s.PutToken(ctx, store.Token{ID: "t", MaxUses: 1}, 0))
+	for _, key := range [][32]byte{{1}, {1}, {2}} { // A new key, the same key, and one key too many.
+		check("RedeemToken", func() error { return errorOf(s.RedeemToken(ctx, "t", key, "agent")) })
+	}
+	check("RestoreTokenKey", func() error {
+		return s.RestoreTokenKey(ctx, store.TokenKey{TokenID: "t", Hash: make([]byte, 32)})
+	})
+	check("RevokeToken", func() error { return errorOf(s.RevokeToken(ctx, "t")) })
+	check("PruneTokens", func() error { return errorOf(s.PruneTokens(ctx, -time.Hour.Milliseconds(), 1)) })
+}
+
+func errorOf[T any](_ T, err error) error { return err }

@@ -60,7 +60,7 @@ func testEveryMethod(t *testing.T, d *storetest.DB) {
 				t.Errorf("%s: %v", method.Name, err)
 			}
 			if round == 1 && guardedMethods.MatchString(method.Name) {
-				expectReportedFailures(t, proxy, method.Name, run)
+				_ = expectReportedFailures(t, proxy, method.Name, run) // The arguments may be invalid.
 			}
 		}
 	}
@@ -106,7 +106,11 @@ func arbitraryValue(typ reflect.Type) reflect.Value {
 	case kind == reflect.Func:
 		v = reflect.MakeFunc(typ, func([]reflect.Value) (results []reflect.Value) {
 			for out := range typ.Outs() {
-				results = append(results, reflect.Zero(out))
+				result := reflect.Zero(out)
+				if out.Kind() == reflect.Bool { // A visitor continues, and a check passes.
+					result = arbitraryValue(out)
+				}
+				results = append(results, result)
 			}
 			return results
 		})
@@ -186,21 +190,35 @@ func testWaveClaims(t *testing.T, d *storetest.DB) {
 	claim(first, "create", second, "store")
 }
 
-// guardedMethods matches the methods for fences, accounts, tokens, freezes and the cache.
-var guardedMethods = regexp.MustCompile(`Fence|Attach|Repair|Account|Return|Token|Freeze|Cach|Row|Link|Revision`)
+// guardedMethods matches the methods for fences, accounts, claims, tokens, freezes, operations and the cache.
+var guardedMethods = regexp.MustCompile(`Fence|Attach|Repair|Account|Return|Token|Freeze|Cach|Row|Link|Revision|` +
+	`Claim|Handover|Declaration|ClusterInfo|Operation|PruneChanges|Marker|Orphan|TableDigests|HasTable|ExistingTables`)
 
-func expectReportedFailures(t *testing.T, proxy *storetest.FaultProxy, method string, run func() error) {
+// expectReportedFailures fails each statement of run in turn, and each query also after its rows. It expects run to
+// return that error. The last call of run has no fault, and its error is returned.
+func expectReportedFailures(t *testing.T, proxy *storetest.FaultProxy, method string, run func() error) error {
+	t.Helper()
 	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
 	defer proxy.InjectFault(0, storetest.Fault{})
 	for position := 1; ; position++ {
-		proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement})
-		err := run()
-		statements := proxy.Statements()
-		if position > len(statements) {
-			return
-		}
-		if err == nil {
-			t.Errorf("%s succeeded although %.100q failed", method, statements[position-1])
+		for _, interrupts := range []bool{false, true} {
+			proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement, InterruptsResult: interrupts})
+			err := run()
+			statements := proxy.Statements()
+			if position > len(statements) {
+				return err
+			}
+
+			failed := statements[position-1]
+			if failed == "ROLLBACK" && err != nil {
+				break // The cause of the rollback is returned instead.
+			}
+			if err == nil || !strings.Contains(err.Error(), storetest.FaultMessage) {
+				t.Errorf("%s returned %v although %.100q failed (after its rows: %t)", method, err, failed, interrupts)
+			}
+			if !strings.HasPrefix(strings.TrimLeft(failed, "( "), "SELECT") {
+				break
+			}
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"testing"
 )
 
+// FaultMessage is the message of every injected server error.
+const FaultMessage = "said by the test"
+
 // Fault describes how a statement fails.
 type Fault struct {
 	Name string
@@ -20,6 +23,8 @@ type Fault struct {
 	// DisconnectAfterExecution closes the connection after the server has executed the statement, so that the response
 	// is lost.
 	DisconnectAfterExecution bool
+	// InterruptsResult returns the error after the rows of a query. It is only for statements that return rows.
+	InterruptsResult bool
 }
 
 // TransientFaults returns the faults that a retry can overcome. They are server errors that the statement did not
@@ -125,8 +130,8 @@ type proxyConn struct {
 	client, server net.Conn
 
 	mu sync.Mutex
-	// onResponse, if set, is called instead of forwarding the server's next response.
-	onResponse func()
+	// intercept, if set, receives the server's packets until it returns true. That packet is not forwarded.
+	intercept func(packet []byte) bool
 }
 
 func (c *proxyConn) close() {
@@ -150,11 +155,12 @@ func (c *proxyConn) forwardResponses() {
 			return
 		}
 		c.mu.Lock()
-		handler := c.onResponse
-		c.onResponse = nil
+		isIntercepted := c.intercept != nil && c.intercept(p)
+		if isIntercepted {
+			c.intercept = nil
+		}
 		c.mu.Unlock()
-		if handler != nil {
-			handler()
+		if isIntercepted {
 			continue
 		}
 		if _, err := c.client.Write(p); err != nil {
@@ -178,6 +184,9 @@ func (c *proxyConn) forwardRequests() {
 		case fault.DisconnectAfterExecution:
 			c.interceptResponse(c.close)
 			_, err = c.server.Write(p)
+		case fault.InterruptsResult:
+			c.interruptResult(fault.ErrorNumber)
+			_, err = c.server.Write(p)
 		case fault.RollsBack:
 			c.interceptResponse(func() { _, _ = c.client.Write(errorPacket(fault.ErrorNumber)) })
 			_, err = c.server.Write(encodePacket(0, append([]byte{comQuery}, "ROLLBACK"...)))
@@ -192,10 +201,33 @@ func (c *proxyConn) forwardRequests() {
 	}
 }
 
+// interceptResponse calls handler instead of forwarding the server's next packet.
 func (c *proxyConn) interceptResponse(handler func()) {
+	c.interceptPacket(func([]byte) bool { return true }, func([]byte) { handler() })
+}
+
+// interceptPacket calls handler instead of forwarding the server's first packet that matches.
+func (c *proxyConn) interceptPacket(matches func(packet []byte) bool, handler func(packet []byte)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.onResponse = handler
+	c.intercept = func(packet []byte) bool {
+		if !matches(packet) {
+			return false
+		}
+		handler(packet)
+		return true
+	}
+}
+
+// interruptResult replaces the packet that ends the next response with an error. The driver negotiates
+// CLIENT_DEPRECATE_EOF, so no EOF packet precedes the rows.
+func (c *proxyConn) interruptResult(errorNumber uint16) {
+	const eofHeader, errHeader = 0xfe, 0xff
+	c.interceptPacket(func(p []byte) bool { return p[4] == eofHeader || p[4] == errHeader }, func(last []byte) {
+		replacement := errorPacket(errorNumber)
+		replacement[3] = last[3] // Keep the sequence number.
+		_, _ = c.client.Write(replacement)
+	})
 }
 
 const comQuery = 3
@@ -239,5 +271,5 @@ func encodePacket(sequence byte, body []byte) []byte {
 // errorPacket returns an ERR packet that responds to a statement.
 func errorPacket(number uint16) []byte {
 	body := binary.LittleEndian.AppendUint16([]byte{0xff}, number)
-	return encodePacket(1, append(body, "#HY000said by the test"...))
+	return encodePacket(1, append(body, "#HY000"+FaultMessage...))
 }

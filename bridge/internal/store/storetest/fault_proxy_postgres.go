@@ -29,9 +29,11 @@ func (c *proxyConn) forwardPostgresRequests() {
 		case !fails:
 		case fault.DisconnectAfterExecution:
 			c.interceptResponse(c.close)
+		case fault.InterruptsResult:
+			c.interruptPostgresResult(postgresStates[fault.ErrorNumber])
 		case fault.ErrorNumber != 0:
 			// Let the server raise the error, so that it also aborts the transaction.
-			raise := "DO $$ BEGIN RAISE 'said by the test' USING ERRCODE = '" + postgresStates[fault.ErrorNumber] +
+			raise := "DO $$ BEGIN RAISE '" + FaultMessage + "' USING ERRCODE = '" + postgresStates[fault.ErrorNumber] +
 				"'; END $$\x00"
 			if text == "COMMIT" {
 				raise = "ROLLBACK; " + raise
@@ -41,6 +43,14 @@ func (c *proxyConn) forwardPostgresRequests() {
 			return
 		}
 	}
+}
+
+// interruptPostgresResult replaces the next CommandComplete or ErrorResponse message with an error.
+func (c *proxyConn) interruptPostgresResult(state string) {
+	fields := "SERROR\x00C" + state + "\x00M" + FaultMessage + "\x00\x00"
+	c.interceptPacket(func(message []byte) bool { return message[0] == 'C' || message[0] == 'E' }, func([]byte) {
+		_, _ = c.client.Write(append(binary.BigEndian.AppendUint32([]byte{'E'}, uint32(4+len(fields))), fields...))
+	})
 }
 
 // readPostgresRequest reads the messages up to the one to which the server responds, and returns their SQL, if any.
