@@ -22,6 +22,14 @@ func TestPostgreSQL_Names(t *testing.T) {
 	}
 }
 
+// A shortened prefix would also select the rows of accounts with similar names.
+func TestPostgreSQL_AgentPrefixHasWholeAccount(t *testing.T) {
+	account := strings.Repeat("n", 200)
+	if prefix, complete := PostgreSQL.AgentPrefix(account, "pod"); prefix != "pod:"+account+"/" || !complete {
+		t.Errorf("got %q, complete: %t", prefix, complete)
+	}
+}
+
 func TestInventory_WritesWhatTheDialectCanStore(t *testing.T) {
 	for dialect, want := range map[Dialect]struct{ rows, problems int }{MySQL: {2, 4}, PostgreSQL: {4, 2}} {
 		inv := NewInventory("a", Options{})

@@ -176,6 +176,17 @@ func TestPut_EncodesCanonicalBody(t *testing.T) {
 	}
 }
 
+// The body's hash must not depend on the order of references, and a type must not be a key twice.
+func TestEncoder_SortsRelationships(t *testing.T) {
+	var e encoder
+	e.writeRelationships("a", []Key{{typeService, "x", "a"}, {typePod, "y", "a"}, {typePod, "x", "b"}})
+	const prefix = "kubernetes.v2:infrastructure:"
+	want := `{"pod":["` + prefix + `pod:a:x:b","` + prefix + `pod:a:y:a"],"service":["` + prefix + `service:a:x:a"]}`
+	if string(e.out) != want {
+		t.Errorf("relationships are\n%s\nwant\n%s", e.out, want)
+	}
+}
+
 func TestPut_OmitsSecretData(t *testing.T) {
 	inv := NewInventory("a", Options{})
 	changes, err := inv.Put(newManifest(t, "v1", "Secret", "ns/s", `{"data":{"p":"aHVudGVyMg=="},"stringData":{"p":"hunter2"},"type":"Opaque",
@@ -223,6 +234,25 @@ func TestEnd_DeletesUnlistedObjects(t *testing.T) {
 	expectChanges(t, describeChanges(inv.Drop(typePod)), "delete row pod ns/p2")
 }
 
+func TestEnd_KeepsLogicalRows(t *testing.T) {
+	inv := NewInventory("a", Options{})
+	mustPut(t, inv, newManifest(t, "v1", "Service", "ns/web"))
+	for _, logical := range []Type{Applications, Clusters} {
+		inv.Begin(logical)
+		expectChanges(t, describeChanges(inv.End(logical)))
+	}
+}
+
+// The colliding IDs are equal in MySQL, so a write before the deletion would not be stored.
+func TestPut_DeletesCollidingRowFirst(t *testing.T) {
+	inv := NewInventory("a", Options{})
+	mustPut(t, inv, newManifest(t, "rbac.authorization.k8s.io/v1", "Role", "ns/admin"))
+	changes, err := inv.Put(newManifest(t, "rbac.authorization.k8s.io/v1", "Role", "ns/Admin"))
+	if err != nil || len(changes) != 2 || changes[0].Kind != DeleteRow {
+		t.Errorf("got %v, %v; want a deletion and then a write", changes, err)
+	}
+}
+
 func TestRender_ReturnsOnlyMatchingRow(t *testing.T) {
 	inv := NewInventory("a", Options{})
 	object := newManifest(t, "v1", "Pod", "ns/p")
@@ -240,6 +270,10 @@ func TestRender_ReturnsOnlyMatchingRow(t *testing.T) {
 	}
 	if _, err := inv.Render(map[string]any{}); err == nil {
 		t.Error("Render accepted an invalid object")
+	}
+	object["spec"] = nan()
+	if _, err := inv.Render(object); err == nil {
+		t.Error("Render accepted an object that cannot be encoded")
 	}
 	if _, err := inv.Render(newManifest(t, "v1", "Pod", "ns/p", `{"spec":7}`)); err != nil {
 		t.Error(err)
@@ -268,6 +302,11 @@ func TestInventory_UnknownGroupsAreEmpty(t *testing.T) {
 	}
 	if _, ok := inv.Change(Group{Type: Applications}, "/x"); ok {
 		t.Error("an application without members can be rebuilt")
+	}
+	for _, path := range []string{"no slash", "ns/p"} {
+		if _, live := inv.Written(typePod, path); live {
+			t.Errorf("the unknown pod %q has a row", path)
+		}
 	}
 	if _, err := PathKey(typePod, "x"); err == nil {
 		t.Error("PathKey accepted a path without a slash")
@@ -383,9 +422,10 @@ func TestProblems_ReportsOverlongNames(t *testing.T) {
 }
 
 func TestPut_RejectsInvalidObjects(t *testing.T) {
-	deep := map[string]any{}
+	deep, deepList := map[string]any{}, []any{}
 	for range maxDepth {
 		deep = map[string]any{"x": deep}
+		deepList = []any{deepList}
 	}
 	pod := newManifest(t, "v1", "Pod", "ns/p")
 	for want, object := range map[string]map[string]any{
@@ -400,6 +440,7 @@ func TestPut_RejectsInvalidObjects(t *testing.T) {
 			`{"metadata":{"ownerReferences":"x"}}`),
 		"nested too deeply": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
 			"spec": deep},
+		errTooDeep.Error(): {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"], "spec": deepList},
 		"value of type chan int cannot be encoded as JSON": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
 			"spec": make(chan int)},
 		"number NaN cannot be encoded as JSON": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],

@@ -103,6 +103,20 @@ func TestPut_ScalesWithReferenceCount(t *testing.T) {
 	})
 }
 
+func TestPut_UpdateAddsNoEdges(t *testing.T) {
+	inv := NewInventory("a", Options{})
+	countEdges := func(status string) (count int) {
+		mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p", ownedByWeb, `{"status":"`+status+`"}`))
+		for e := inv.findRecord(Key{typePod, "ns", "p"}).outEdges; e != nil; e = e.nextOut {
+			count++
+		}
+		return count
+	}
+	if before, after := countEdges("new"), countEdges("changed"); before == 0 || after != before {
+		t.Errorf("got %d edges before the update and %d after it", before, after)
+	}
+}
+
 func TestPut_ScalesWithSelectingServices(t *testing.T) {
 	checkScalesLinearly(t, 5_000, func(services int) map[string]func() {
 		inv := NewInventory("a", Options{})
