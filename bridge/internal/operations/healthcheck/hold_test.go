@@ -103,6 +103,26 @@ func TestCheck_DoesNotEndEarlyForUnconfirmedReadiness(t *testing.T) {
 	}
 }
 
+func TestCheck_DropsUnconfirmedReadinessAfterError(t *testing.T) {
+	withAgent(t, "ReplicaSet", unreadyReplicaSet, func(t *testing.T, a *fakeAgent) {
+		a.updateAfter(time.Second, func() { a.object = readyWithoutProbe })
+		a.updateAfter(2*time.Second, func() { a.err = errors.New("the agent is not connected") })
+		r := a.check(t.Context(), testHoldTimeout)
+		if r.health == nil || !strings.Contains(r.output, unreadyReplicaSet) {
+			t.Errorf("want the first reading, got %+v", r)
+		}
+	})
+}
+
+func TestHoldRead_ReturnsIfAnyAccountHasFailed(t *testing.T) {
+	withAgent(t, "Job", runningJob, func(t *testing.T, a *fakeAgent) {
+		a.checker.HoldRead(t.Context(), getOp(), testHoldTimeout, []Reading{a.assess(runningJob), a.assess(failedJob)})
+		if a.reads > 0 {
+			t.Errorf("got %d reads, want none", a.reads)
+		}
+	})
+}
+
 func TestCheck_ReportsCauseThatAppearsWithoutNewVersion(t *testing.T) {
 	for lines, want := range map[uint32][]string{0: nil, 3: {"panic: no database"}} {
 		withAgent(t, fmt.Sprint(lines, " log lines"), unreadyReplicaSet, func(t *testing.T, a *fakeAgent) {

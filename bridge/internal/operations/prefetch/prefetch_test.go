@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/kube"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -37,6 +39,19 @@ func TestDeployTask_OverlapsReads(t *testing.T) {
 		s.expectResult("secret -n shop", true)
 		s.expectCost(cost{operations: 7, roundTrips: 1})
 	})
+	withStage(t, "a command before the hint does not prevent them", func(s *fakeStage) {
+		s.expectResult("secret -n shop", false)
+		s.sendHint(nil)
+		s.expectResult("secret -n shop", true)
+	})
+	withStage(t, "an unexpected repetition discards the older results", func(s *fakeStage) {
+		s.sendHint(nil)
+		s.expectResult("replicaSet app-0 -n shop", true)
+		s.sleep(0)
+		s.expectResult("replicaSet app-0 -n shop", false)
+		s.expectResult("secret -n shop", true)
+		s.expectCost(cost{operations: 6, roundTrips: 1})
+	})
 	withStage(t, "similar reads get no result", func(s *fakeStage) {
 		s.sendHint(nil)
 		s.expectResult("secret -n shop", true)
@@ -62,6 +77,33 @@ func TestDeployTask_WithholdsResults(t *testing.T) {
 			change(s)
 			s.expectResult("secret -n shop", false)
 			s.expectResult("configMap -n shop", false)
+		})
+	}
+}
+
+func TestDeployTask_PrefetchesNothing(t *testing.T) {
+	for name, prepare := range map[string]func(s *fakeStage){
+		"outside a pipeline":       func(s *fakeStage) { s.caller.Execution = "" },
+		"without a prefetcher":     func(s *fakeStage) { s.prefetcher = nil },
+		"for a single read":        func(s *fakeStage) { s.objects = s.objects[1:2] },
+		"without spare operations": func(s *fakeStage) { s.maxOperations = 1 },
+		"if the task is too large": func(s *fakeStage) { s.caller.User = strings.Repeat("u", 16<<20) },
+		"if there are too many tasks": func(s *fakeStage) {
+			for i := range 4096 {
+				s.prefetcher.DeployTask(s.callerContext(), fmt.Sprint(i), &clouddriverv1.DeployHint{})
+			}
+		},
+		"after a task's first 256 reads": func(s *fakeStage) {
+			for i := range 256 {
+				s.objects = slices.Insert(s.objects, 0, kube.Ref{Kind: "secret", Namespace: fmt.Sprint(i)})
+			}
+		},
+	} {
+		withStage(t, name, func(s *fakeStage) {
+			prepare(s)
+			s.sendHint(nil)
+			s.expectResult("secret -n shop", false)
+			s.expectCost(cost{})
 		})
 	}
 }
@@ -121,6 +163,21 @@ func TestStatusTask_OverlapsReads(t *testing.T) {
 		requested[7].Namespace = "other"
 		s.poll(requested, 0)
 		s.expectCost(cost{operations: 21, roundTrips: 2})
+	})
+	withStage(t, "a failed read of a manifest without a namespace is repeated", func(s *fakeStage) {
+		requested := s.objects[0]
+		s.objects[0].Namespace = ""
+		s.outcome.Failures = []*linkv1.Failure{{Reason: "Forbidden"}}
+		s.isPending(requested, 0)
+		s.expectCost(cost{operations: 21, roundTrips: 2})
+	})
+	withStage(t, "only a task of Orca has expected reads", func(s *fakeStage) {
+		for _, execution := range []string{"", "execution", "execution:stage"} {
+			s.caller.Execution = execution
+			if s.prefetcher.StatusTask(s.callerContext(), s.account) != nil {
+				s.t.Errorf("the caller with the execution %q has a task", execution)
+			}
+		}
 	})
 	withStage(t, "reads continue without the database", func(s *fakeStage) {
 		s.historyErr = errors.New("unavailable")
