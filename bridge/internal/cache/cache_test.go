@@ -252,6 +252,9 @@ func TestWriter_WithRealServer(t *testing.T) {
 		"links only valid relationships of polled rows":                    testPolledRelationships,
 		"a removal or a return fences the agent in both modes":             testDetach,
 		"a failed quota query rejects nothing":                             testFailedQuotaQuery,
+		"a failed recount does not reset a quota":                          testFailedRecount,
+		"a deletion ends if its rows reappear":                             testReappearingRows,
+		"a fenced removal reports a failed read of the fence":              testFencedRemovalWithUnreadableFence,
 		"a stopped writer fails the running transaction":                   testStoppedTransaction,
 		"a stopped writer fails pending writes":                            testStoppedWriter,
 	} {

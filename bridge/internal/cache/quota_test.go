@@ -2,6 +2,7 @@ package cache_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -157,5 +158,28 @@ func testFailedQuotaQuery(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		b.mustWrite("a", epoch, change) // After this recount, a write only looks up its own items.
 		proxy.InjectFault(1, storetest.Fault{ErrorNumber: unsupportedStatement})
 		b.mustWrite("a", epoch, change)
+	}
+}
+
+// testFailedRecount fails each query of a recount in turn. A failed count must not be recorded as zero.
+func testFailedRecount(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
+	proxy := d.NewFaultProxy(t)
+	link := func(pod string) *linkv1.Change { return putLinkChange(newKey("applications", "", "shop"), podKey(pod)) }
+	for position := 1; ; position++ {
+		proxy.InjectFault(0, storetest.Fault{})
+		b := newFixture(t, proxy.DB, cache.Options{MaxLinks: 2})
+		epoch := b.attach("a")
+		b.mustWrite("a", epoch, link("p"), link("q"))
+
+		proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement})
+		b.write("a", epoch, link("p"))
+		statements := proxy.Statements()
+		if slices.ContainsFunc(statements[:position], transactionStart.MatchString) {
+			return
+		}
+		if r := b.write("a", epoch, link("extra")); r.Err != nil || len(r.Rejections) != 1 {
+			t.Fatalf("after %.80q failed: got %v and %v, want a rejection", statements[position-1], r.Err, r.Rejections)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -260,4 +261,45 @@ func testStreamingLeftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) 
 		t.Fatal(err)
 	}
 	expectAgents("after the release", "b/KubernetesStreamingCachingAgent[1/1]")
+}
+
+// testReappearingRows simulates a Clouddriver that still polls the account, and recreates each deleted row.
+func testReappearingRows(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
+	fence := store.Fence{Account: "a", HolderInstance: "instance", Epoch: b.attach("a")}
+	b.mustWrite("a", fence.Epoch, putRowChange("a", podKey("p"), "1"))
+	searches := 0
+	deleted, err := b.writer.DeletePodsUntilEmpty(t.Context(), fence, func() []store.Row {
+		if searches++; searches > 5 {
+			return nil
+		}
+		return []store.Row{{ID: rowID("a", podKey("p")), CachingAgent: "a/KubernetesCoreCachingAgent[1/3]"}}
+	})
+	if err != nil || deleted != 1 {
+		t.Errorf("got %d deletions and %v, want one deletion", deleted, err)
+	}
+}
+
+func testFencedRemovalWithUnreadableFence(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
+	direct, proxy := newFixture(t, d, cache.Options{}), d.NewFaultProxy(t)
+	direct.mustWrite("a", direct.attach("a"), putRowChange("a", podKey("p"), "1"))
+	removeDuringAttach := func(failingPosition int) error {
+		b, result := newIdleFixture(t, proxy.DB, cache.Options{}), make(chan error, 1)
+		go func() {
+			_, err := b.writer.RemoveAccount(t.Context(), "a")
+			result <- err
+		}()
+		b.waitFor("the deletion is queued", func() bool { return b.writer.WaitingCallers() == 1 })
+		direct.attach("a")
+		proxy.InjectFault(failingPosition, storetest.Fault{ErrorNumber: unsupportedStatement})
+		b.start()
+		return <-result
+	}
+
+	must.NoError(t, removeDuringAttach(0))
+	err := removeDuringAttach(len(proxy.Statements())) // The last statement reads the fence.
+	if err == nil || !strings.Contains(err.Error(), "cannot read account fences") {
+		t.Errorf("got %v, want the database's error", err)
+	}
 }
