@@ -284,3 +284,21 @@ func TestAccessCheck_ReportsLostBindingOnlyInExistingNamespace(t *testing.T) {
 		}
 	}
 }
+
+func TestAccessCheck_SearchesNamespacesOnlyIfClusterWideWritesAreDenied(t *testing.T) {
+	t.Parallel()
+	f, _, _ := newFakeKubeFixture(t) // The namespaces are not listed yet, so a search fails.
+	for _, test := range []struct {
+		verb, clusterWide string
+		wantErr           error
+	}{
+		{"patch", "D", errNamespacesPending},
+		{"patch", "A", nil},
+		{"list", "D", nil},
+	} {
+		reviewer := &accessReviewer{cluster: f.cluster, permissions: []permission{{verb: test.verb, resource: "pods"}}}
+		if _, err := reviewer.reviewUnlisted(t.Context(), test.clusterWide, nil); !errors.Is(err, test.wantErr) {
+			t.Errorf("%+v: got %v", test, err)
+		}
+	}
+}

@@ -166,6 +166,11 @@ func TestCatchUp_FailsIfCanceledBeforeKindIsCurrent(t *testing.T) {
 	for name, prepare := range map[string]func(*Cluster){
 		"waits for discovery": func(*Cluster) {},
 		"waits for a list":    func(c *Cluster) { c.watchedKinds = []cats.Type{"configMap"} },
+		"waits for the CRDs": func(c *Cluster) {
+			c.SetCachePolicy(&linkv1.CachePolicy{All: true})
+			c.crdsLoaded = true
+			c.discoveryProgress.markSynced(time.Now().Add(time.Hour)) // Only the CRD names are outdated.
+		},
 		"reads the revision": func(c *Cluster) {
 			c.watchedKinds = []cats.Type{"configMap"}
 			c.stateForKind("configMap").progress.markSynced(time.Now().Add(-time.Hour))

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -398,6 +399,56 @@ func TestCredentialedTransport_RepeatsWriteOnlyAfterUnauthorized(t *testing.T) {
 		status, _, err := sendWrite(t, newTestCluster(t, config.Account{}, Options{Access: access}), body)
 		if status != test.status || !errors.Is(err, test.err) || requests != test.wantRequests {
 			t.Errorf("%s: got %d and %v after %d requests", name, status, err, requests)
+		}
+	}
+}
+
+func TestCertRotationTransport_RepeatsReadOnceAfterLocalClose(t *testing.T) {
+	t.Parallel()
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for name, test := range map[string]struct {
+		err          error
+		isCanceled   bool
+		wantRequests int
+	}{
+		"closed locally":       {err: net.ErrClosed, wantRequests: 2},
+		"closed by the server": {err: io.EOF, wantRequests: 1},
+		"canceled":             {err: net.ErrClosed, isCanceled: true, wantRequests: 1},
+	} {
+		requests := 0
+		rotating := certRotationTransport{roundTripperFunc(func(*http.Request) (*http.Response, error) {
+			requests++
+			return nil, test.err
+		})}
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api", nil)
+		if test.isCanceled {
+			request = request.WithContext(canceled)
+		}
+
+		response, err := rotating.RoundTrip(request)
+		if err == nil {
+			must.NoError(t, response.Body.Close())
+		}
+		if !errors.Is(err, test.err) || requests != test.wantRequests {
+			t.Errorf("%s: got %v after %d requests, want %d requests", name, err, requests, test.wantRequests)
+		}
+	}
+}
+
+func TestNew_RejectsUnusableCredentials(t *testing.T) {
+	t.Parallel()
+	server := "https://" + unreachable.Address(t)
+	for name, restConfig := range map[string]*rest.Config{
+		"invalid server":      {Host: server + "/%"},
+		"unknown exec API":    {Host: server, ExecProvider: &api.ExecConfig{Command: "false", APIVersion: "v0"}},
+		"token with password": {Host: server, BearerToken: "token", Username: "user", Password: "password"},
+		"missing token file":  {Host: server, BearerTokenFile: filepath.Join(t.TempDir(), "missing")},
+	} {
+		c, err := New(config.Account{Name: "prod"}, Options{Access: &credentials.ClusterAccess{RESTConfig: restConfig}})
+		if err == nil {
+			c.Close()
+			t.Errorf("%s: the credentials were accepted", name)
 		}
 	}
 }

@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"errors"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -58,5 +61,16 @@ func TestProbeIdentity_FailsIfUIDIsUnknown(t *testing.T) {
 		if !slices.Equal(got, want) || (reasoncode.FromError(err) != "") != (want == nil) {
 			t.Errorf("%s: got %v and %v, want %v", uid, got, err, want)
 		}
+	}
+}
+
+func TestProbe_FailsWithoutKubeconfig(t *testing.T) {
+	t.Parallel()
+	account := config.Account{Name: "prod", KubeconfigFile: filepath.Join(t.TempDir(), "missing")}
+	if err := Probe(t.Context(), account, Options{}); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Probe returned %v", err)
+	}
+	if identity, err := ProbeIdentity(t.Context(), account, Options{}); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("ProbeIdentity returned %v and %v", identity, err)
 	}
 }

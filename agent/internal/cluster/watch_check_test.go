@@ -390,3 +390,24 @@ func TestWatchCheck_KeepsNoFailureOfEndedWatch(t *testing.T) {
 		t.Errorf("got %v", failures)
 	}
 }
+
+func TestWatchCheck_StartsNoCheckAfterInterval(t *testing.T) {
+	t.Parallel()
+	f, _, _ := newFakeKubeFixture(t)
+	f.cluster.timing.watchCheckInterval = 0 // Only the test starts rounds.
+	f.run()
+	var watches []*activeWatch
+	f.eventually("several watches are due", func() bool {
+		watches = f.cluster.watchChecker.dueWatches(time.Now(), time.Nanosecond)
+		return f.sink.isLive("configMap", "pod") && len(watches) > 1
+	})
+	for _, w := range watches {
+		w.checkedAt = time.Time{}
+	}
+
+	f.cluster.runCheckRound(t.Context(), time.Nanosecond)
+	checked := slices.DeleteFunc(watches, func(w *activeWatch) bool { return w.checkedAt.IsZero() })
+	if len(checked) != 1 {
+		t.Errorf("checked %d watches, want only the most urgent watch", len(checked))
+	}
+}
