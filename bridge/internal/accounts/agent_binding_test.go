@@ -2,10 +2,13 @@ package accounts_test
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/go-sql-driver/mysql"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
@@ -289,4 +292,25 @@ func TestAgentBinding_RejectionDescribesTheConflict(t *testing.T) {
 	expectRejection("a", "different key", "set clouddriver")
 	r.Directory().RemoveSession("s1")
 	expectRejection("b", "Two agents", "allow-replacement") // A reconnect does not change the text.
+}
+
+// A bridge whose clock is ahead of the database must not take an account from its agent early.
+func testLaggingDatabaseClock(t *testing.T, d *storetest.DB) {
+	d.RequireMySQL(t, "a session can set its clock")
+	opts := newReplacementPolicy(time.Nanosecond).options()
+	r := newIdleRegistry(t, d, "b1", opts)
+	r.SkipExpiryWarmup()
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+
+	dsn, err := mysql.ParseDSN(d.DSN)
+	must.NoError(t, err)
+	dsn.Params = map[string]string{"timestamp": strconv.FormatInt(time.Now().Add(-time.Hour).Unix(), 10)}
+	lagging := *d
+	lagging.DSN = dsn.FormatDSN()
+	ahead := newIdleRegistry(t, &lagging, "b2", opts)
+	ahead.SkipExpiryWarmup()
+	if agentWithKey("other").declare(t, ahead, &linkv1.Account{Cluster: clusterNamed("b")}) == "" {
+		t.Fatal("the account was replaced before the delay had passed on the database clock")
+	}
+	agentWithKey("other").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("b")})
 }

@@ -52,6 +52,15 @@ func TestRegistry_WithDatabase(t *testing.T) {
 		"pauses accounts that Armory serves":              testArmoryPause,
 		"keeps the last declaration that it could decode": testUndecodableRow,
 		"reports a failure of any statement":              testStatementFailures,
+		"sends no verdict after a failed statement":       testDeclarationFailures,
+		"keeps Armory pauses after a failed statement":    testArmoryResumeFailures,
+		"reports a failed removal of a contested name":    testContestedRemovalFailures,
+		"leaves a contested name to its remover":          testContestedNameInRemoval,
+		"a poll keeps an account declared meanwhile":      testDeclarationDuringPoll,
+		"a resumed removal keeps a new declaration":       testDeclarationDuringResumedRemoval,
+		"an expiry rechecks each account":                 testChangesDuringExpiry,
+		"a declaration does not keep restored facts":      testRestoredFacts,
+		"a replacement waits for the database clock":      testLaggingDatabaseClock,
 		"ignores fields from a newer bridge":              testUnknownFields,
 	} {
 		t.Run(name, func(t *testing.T) {

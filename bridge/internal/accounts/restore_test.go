@@ -2,6 +2,7 @@ package accounts_test
 
 import (
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -91,6 +92,43 @@ func TestRegistry_RepairsRestoredRowBeforePoll(t *testing.T) {
 		}
 		if d.CountRows(t, "fairlead_account", "name = '"+name+"' AND CONCAT(declaration, facts) LIKE '%new%'") != 1 {
 			t.Errorf("%s: the write was not stored", name)
+		}
+	}
+}
+
+// hookedDefinitions has no dynamic accounts, and calls onDescribe when the checks of a declaration begin.
+type hookedDefinitions struct {
+	definedAccounts
+
+	onDescribe func()
+}
+
+func (h hookedDefinitions) Describe(string) (accounts.DynamicAccountInfo, error) {
+	h.onDescribe()
+	return accounts.DynamicAccountInfo{}, nil
+}
+
+// testRestoredFacts reverts only the facts during a declaration, so that only the revision reveals the restore.
+func testRestoredFacts(t *testing.T, d *storetest.DB) {
+	ctx, owner := t.Context(), agentWithKey("owner")
+	r := newIdleRegistry(t, d, "b", newReplacementPolicy(time.Hour).options())
+	for name, isPolled := range map[string]bool{"polled": true, "unnoticed": false} {
+		declare(t, r, owner, name)
+		must.NoError(t, r.SetFacts(ctx, &linkv1.Facts{Account: name, ServerVersion: "v1"}))
+		restore := sync.OnceFunc(func() {
+			d.ExecAndLog(t, "UPDATE fairlead_account SET revision = 1, facts = '{}' WHERE name = ?", name)
+			if isPolled {
+				must.NoError(t, r.Refresh(ctx))
+			}
+		})
+
+		changed := &linkv1.Account{Name: name, Environment: "new"}
+		if !isAccepted(t, r, owner, hookedDefinitions{onDescribe: restore}, changed) {
+			t.Errorf("%s: the declaration was rejected", name)
+		}
+		const isCurrent = "name = ? AND facts LIKE '%v1%' AND declaration LIKE '%new%'"
+		if d.CountRows(t, "fairlead_account", isCurrent, name) != 1 {
+			t.Errorf("%s: the row lacks the latest facts or declaration", name)
 		}
 	}
 }

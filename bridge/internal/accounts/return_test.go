@@ -82,6 +82,8 @@ func TestReturn(t *testing.T) {
 		"it needs a built-in account that can load":  testRemovalsWithoutReturn,
 		"an expiry does not give a name away":        testExpiryKeepsSharedNames,
 		"a contested name is removed without it":     testContestedName,
+		"a release joins it while it is pending":     testJoinedReturn,
+		"a failed start is not a cancellation":       testFailedReturnStart,
 		"a resume cancels it":                        testCanceledReturn,
 		"it ends if the built-in account is deleted": testReturnWithoutBuiltIn,
 	} {
@@ -229,4 +231,35 @@ func testReturnDuringCleanup(t *testing.T, f *returnFixture) {
 
 	must.NoError(t, s.UnblockNewAccounts(t.Context(), "cleanup"))
 	must.Eventually(t, time.Minute, "the account is unlisted", func() bool { return r.IsUnlisted("prod") })
+}
+
+// In testJoinedReturn, no built-in account takes the name, so only the pending return delays the release.
+func testJoinedReturn(t *testing.T, f *returnFixture) {
+	r := newIdleRegistry(t, f.DB, "b", accounts.Options{})
+	declare(t, r, operatorAgent, "prod")
+	must.NoError(t, f.Open(t).BeginReturn(t.Context(), "prod", store.CauseRemoval))
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		_, _, err := r.Release(ctx, "prod")
+		result <- err
+	}()
+	must.Eventually(t, time.Minute, "the release joins the return or ends", func() bool {
+		return len(result) > 0 || f.CountRows(t, "fairlead_return", "cause = ?", string(store.CauseRelease)) == 1
+	})
+	cancel()
+	if err := <-result; err == nil || !r.Has("prod") {
+		t.Errorf("the release did not wait for the return: %v", err)
+	}
+}
+
+func testFailedReturnStart(t *testing.T, f *returnFixture) {
+	r := newIdleRegistry(t, f.DB, "b", accounts.Options{})
+	f.replaceBuiltIn(t, r, "prod")
+	f.Exec(t, "ALTER TABLE fairlead_return ADD CONSTRAINT picky CHECK (account <> 'prod')")
+	if _, _, err := r.Release(t.Context(), "prod"); err == nil || errors.Is(err, accounts.ErrReturnCanceled) {
+		t.Errorf("got %v, want the database's error", err)
+	}
 }
