@@ -202,7 +202,8 @@ func expectReportedFailures(t *testing.T, proxy *storetest.FaultProxy, method st
 	defer proxy.InjectFault(0, storetest.Fault{})
 	for position := 1; ; position++ {
 		for _, interrupts := range []bool{false, true} {
-			proxy.InjectFault(position, storetest.Fault{ErrorNumber: unsupportedStatement, InterruptsResult: interrupts})
+			fault := storetest.Fault{ErrorNumber: unsupportedStatement, InterruptsResult: interrupts}
+			proxy.InjectFault(position, fault)
 			err := run()
 			statements := proxy.Statements()
 			if position > len(statements) {

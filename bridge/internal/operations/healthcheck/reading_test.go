@@ -37,8 +37,8 @@ func TestSeverity_RanksByEffectOnStage(t *testing.T) {
 	withAgent(t, "ascending", readyReplicaSet, func(t *testing.T, a *fakeAgent) {
 		a.policy.FailAfter = time.Second
 		crashLoop := &linkv1.Cause{Pod: "web-1", Container: "app", Message: "crash loop", AgeMs: 2000}
-		for want, r := range []Reading{a.assess(readyReplicaSet), a.assess(jobWithEnoughSuccesses), a.assess(runningJob),
-			a.assess(failedJob), a.assess(unreadyReplicaSet, crashLoop)} {
+		for want, r := range []Reading{a.assess(readyReplicaSet), a.assess(jobWithEnoughSuccesses),
+			a.assess(runningJob), a.assess(failedJob), a.assess(unreadyReplicaSet, crashLoop)} {
 			if got := r.Severity(); got != want {
 				t.Errorf("%s: got %d, want %d", r.Output, got, want)
 			}
