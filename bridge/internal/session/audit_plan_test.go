@@ -2,9 +2,12 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"testing"
 
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -74,5 +77,35 @@ func TestAuditPlanner_WidensWithEvidenceAtBoundedCost(t *testing.T) {
 		if got := len(planner.plan(roundRange{}, candidates, evidence.takeDifferences())); got != step.want {
 			t.Errorf("round %d audits %d accounts, want %d", round, got, step.want)
 		}
+	}
+}
+
+// populatedCache is a fake Cache that only reports which row groups have rows.
+type populatedCache struct {
+	Cache
+
+	groups map[cats.Group]bool
+	err    error
+}
+
+func (c *populatedCache) PopulatedGroups(context.Context) (map[cats.Group]bool, error) {
+	return c.groups, c.err
+}
+
+func TestAuditor_DoesNotTakeFailedQueryForEmptiedTables(t *testing.T) {
+	pods, services := cats.Group{Type: "pod"}, cats.Group{Type: "service"}
+	cache := &populatedCache{groups: map[cats.Group]bool{pods: true, services: true}}
+	a := &auditor{service: &Service{cfg: Config{Cache: cache}}}
+	must.NoError(t, a.findEmptiedTables(t.Context()))
+
+	*cache = populatedCache{err: context.DeadlineExceeded}
+	if err := a.findEmptiedTables(t.Context()); !errors.Is(err, cache.err) {
+		t.Errorf("got %v, want the error of the query", err)
+	}
+
+	*cache = populatedCache{groups: map[cats.Group]bool{pods: true}}
+	must.NoError(t, a.findEmptiedTables(t.Context()))
+	if want := map[cats.Group]bool{services: true}; !maps.Equal(a.planner.damagedGroups, want) {
+		t.Errorf("got the damaged row groups %v, want %v", a.planner.damagedGroups, want)
 	}
 }
