@@ -26,6 +26,8 @@ import (
 )
 
 // Hooks customize a Proxy. Each hook is optional, and is called concurrently.
+//
+// A hook may run until the proxy has stopped, so it must not use a client that an earlier cleanup closes.
 type Hooks struct {
 	// Request handles each request. It calls next to forward the request, which it may change first.
 	Request func(w http.ResponseWriter, r *http.Request, next http.Handler)

@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"bufio"
+	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -35,6 +38,8 @@ type faultProxy struct {
 
 	// pathHandler sees every request first, and reports whether it wrote a response.
 	pathHandler atomic.Pointer[func(w http.ResponseWriter, path string) bool]
+	// eventRewriter, if set, changes the events of ConfigMap watches.
+	eventRewriter atomic.Pointer[func(event []byte) []byte]
 
 	mu sync.Mutex
 	// configMapHandler reports whether it wrote a response to a ConfigMap request. If it is nil, requests are
@@ -47,7 +52,7 @@ type faultProxy struct {
 func startFaultProxy(t *testing.T, kubeconfig string) (*faultProxy, func(*config.Account, *api.Config)) {
 	t.Helper()
 	m := &faultProxy{}
-	m.proxy = httpproxy.Start(t, httpproxy.Hooks{Request: m.serve})
+	m.proxy = httpproxy.Start(t, httpproxy.Hooks{Request: m.serve, Response: m.rewriteResponse})
 	must.NoError(t, m.proxy.SetKubeconfig(kubeconfig))
 	return m, func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm"}
@@ -107,6 +112,41 @@ func (m *faultProxy) rewriteConfigMapQuery(r *http.Request) {
 		q.Set("limit", "2")
 	}
 	r.URL.RawQuery = q.Encode()
+}
+
+// rewriteWatchEvents passes each event of a ConfigMap watch through rewrite, which returns nil to drop the event.
+func (m *faultProxy) rewriteWatchEvents(rewrite func(event []byte) []byte) {
+	m.eventRewriter.Store(&rewrite)
+}
+
+func (m *faultProxy) rewriteResponse(response *http.Response) {
+	rewrite := m.eventRewriter.Load()
+	target := response.Request.URL
+	isConfigMapWatch := strings.HasSuffix(target.Path, "/configmaps") && isWatch(target.Query())
+	if rewrite == nil || !isConfigMapWatch {
+		return
+	}
+	response.Body = &rewrittenWatch{Closer: response.Body, events: bufio.NewReader(response.Body), rewrite: *rewrite}
+}
+
+// rewrittenWatch is the body of a watch response whose events are rewritten.
+type rewrittenWatch struct {
+	io.Closer
+
+	events  *bufio.Reader
+	rewrite func(event []byte) []byte
+	unread  bytes.Buffer
+}
+
+func (w *rewrittenWatch) Read(p []byte) (int, error) {
+	for w.unread.Len() == 0 {
+		event, err := w.events.ReadBytes('\n')
+		if err != nil {
+			return 0, err
+		}
+		w.unread.Write(w.rewrite(event))
+	}
+	return w.unread.Read(p)
 }
 
 // stubResponses responds to the first n matching ConfigMap requests, or to all of them if n is negative.

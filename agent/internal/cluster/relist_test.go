@@ -16,7 +16,7 @@ import (
 func TestRelist_ReadsWhatSilentWatchMissed(t *testing.T) {
 	t.Parallel()
 	f, m := newCheckFixture(t)
-	m.rewriteWatchEvents(t, dropEvent)
+	m.rewriteWatchEvents(dropEvent)
 	f.run()
 	f.waitForSync()
 	for _, kind := range []cats.Type{"", "configMap"} {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster/kubemeta"
@@ -44,39 +42,6 @@ func newCheckFixture(t *testing.T) (*fixture, *faultProxy) {
 	})
 	f.cluster.timing.watchCheckGracePeriod = 50 * time.Millisecond
 	return f, m
-}
-
-// rewriteWatchEvents passes each event of a ConfigMap watch through rewrite, which returns nil to drop the event.
-func (m *faultProxy) rewriteWatchEvents(t *testing.T, rewrite func(event []byte) []byte) {
-	t.Helper()
-	c := loadAdminConfig(t, controlPlaneKubeconfig(t))
-	client, err := rest.HTTPClientFor(c)
-	must.NoError(t, err)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.configMapHandler = func(w http.ResponseWriter, r *http.Request) bool {
-		if !isWatch(r.URL.Query()) {
-			return false
-		}
-		request, err := http.NewRequestWithContext(r.Context(), http.MethodGet, c.Host+r.URL.RequestURI(), nil)
-		if err != nil {
-			return false
-		}
-		response, err := client.Do(request)
-		if err != nil {
-			return false
-		}
-		defer func() { _ = response.Body.Close() }()
-		w.WriteHeader(response.StatusCode)
-		for events := bufio.NewReader(response.Body); http.NewResponseController(w).Flush() == nil; {
-			event, err := events.ReadBytes('\n')
-			if err != nil {
-				break
-			}
-			_, _ = w.Write(rewrite(event))
-		}
-		return true
-	}
 }
 
 func dropEvent([]byte) []byte { return nil }
@@ -125,7 +90,7 @@ func TestWatchCheck_RepairsSilentWatch(t *testing.T) {
 			t.Parallel()
 			f, m := newCheckFixture(t)
 			f.cluster.timing.watchCheckInterval = 100 * time.Millisecond
-			m.rewriteWatchEvents(t, rewrite)
+			m.rewriteWatchEvents(rewrite)
 			f.run()
 			f.waitForSync()
 			f.updateConfigMap("cm-0", "changed")
@@ -145,7 +110,7 @@ func TestWatchCheck_RepairsSilentWatch(t *testing.T) {
 func TestWatchCheck_RelistsWhenRevisionGoesBack(t *testing.T) {
 	t.Parallel()
 	f, m := newCheckFixture(t)
-	m.rewriteWatchEvents(t, func([]byte) []byte { return replaceWithBookmark([]byte(`"resourceVersion":"999999999"`)) })
+	m.rewriteWatchEvents(func([]byte) []byte { return replaceWithBookmark([]byte(`"resourceVersion":"999999999"`)) })
 	f.run()
 	f.waitForSync()
 	f.updateConfigMap("cm-0", "changed")
@@ -318,7 +283,7 @@ func TestWatchCheck_RunsWhenReplicaTakesOver(t *testing.T) {
 	f, m := newCheckFixture(t)
 	f.cluster.timing.watchCheckInterval = 24 * time.Hour
 	f.cluster.SetOtherReplicaCaches(true)
-	m.rewriteWatchEvents(t, dropEvent)
+	m.rewriteWatchEvents(dropEvent)
 	f.run()
 	f.waitForSync()
 	f.cluster.watchChecker.activeWatches()[0].checkedAt = time.Now().Add(-24 * time.Hour)
