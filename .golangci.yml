@@ -46,20 +46,20 @@ linters:
             - {pkg: github.com/fairlead/fairlead/agent, desc: "agent and bridge share only proto and internal"}
         console:
           files:
-            - "**/bridge/internal/console/*.go"
+            - "**/bridge/internal/admin/console/*.go"
             - "!$test"
           list-mode: lax
           allow:
-            - github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$
-            - github.com/fairlead/fairlead/bridge/internal/adminclient$
-            - github.com/fairlead/fairlead/bridge/internal/api/admin$
-            - github.com/fairlead/fairlead/bridge/internal/apierror$
-            - github.com/fairlead/fairlead/bridge/internal/legacy$
-            - github.com/fairlead/fairlead/bridge/internal/problem$
-            - github.com/fairlead/fairlead/bridge/internal/identity$
-            - github.com/fairlead/fairlead/bridge/internal/identity/join$
-            - github.com/fairlead/fairlead/bridge/internal/identity/sso$
-            - github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec$
+            - github.com/fairlead/fairlead/bridge/internal/core/accounts/accounthealth$
+            - github.com/fairlead/fairlead/bridge/internal/admin/adminclient$
+            - github.com/fairlead/fairlead/bridge/internal/admin$
+            - github.com/fairlead/fairlead/bridge/internal/admin/apierror$
+            - github.com/fairlead/fairlead/bridge/internal/base/legacy$
+            - github.com/fairlead/fairlead/bridge/internal/base/problem$
+            - github.com/fairlead/fairlead/bridge/internal/core/identity$
+            - github.com/fairlead/fairlead/bridge/internal/admin/join$
+            - github.com/fairlead/fairlead/bridge/internal/core/identity/sso$
+            - github.com/fairlead/fairlead/bridge/internal/base/groupspec$
             # Pure packages with the states and the wording that the CLI also uses.
             - github.com/fairlead/fairlead/bridge/internal/group/pure/diff$
             - github.com/fairlead/fairlead/bridge/internal/group/pure/rollback$
@@ -68,16 +68,16 @@ linters:
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console reads and changes state only through the admin API"}
         group-pure:
-          files: ["**/bridge/internal/group/pure/**", "**/bridge/internal/kube/**", "!$test"]
+          files: ["**/bridge/internal/group/pure/**", "**/bridge/internal/base/groupspec/**", "**/bridge/internal/base/kube/**", "!$test"]
           deny:
             - {pkg: context, desc: "a pure package does no I/O"}
         install-render:
-          files: ["**/maintenance/install/render/*.go", "!$test"]
+          files: ["**/bridge/internal/install/render/*.go", "!$test"]
           deny:
             - {pkg: os, desc: "rendering reads only the plan"}
             - {pkg: net, desc: "rendering reads only the plan"}
             - {pkg: k8s.io/client-go, desc: "rendering reads only the plan"}
-            - {pkg: github.com/fairlead/fairlead/bridge/internal/maintenance/discovery, desc: "rendering reads only the plan"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/install/discovery, desc: "rendering reads only the plan"}
         pure:
           files:
             - "**/proto/cats/*.go"
@@ -85,7 +85,7 @@ linters:
             - "**/internal/health/*.go"
             - "**/internal/reasoncode/*.go"
             - "**/internal/diagnosis/*.go"
-            - "**/bridge/internal/readiness/*.go"
+            - "**/bridge/internal/core/readiness/*.go"
             - "!$test"
           deny:
             - {pkg: net, desc: "pure: no network"}
@@ -135,7 +135,7 @@ linters:
       - path: '(^|/)(internal/(safeyaml|testing)|testenv|integration|images)/|_test\.go$'
         linters: [forbidigo]
       # A test helper closes these bodies, which the linter cannot see.
-      - path: bridge/internal/plugin/.*_test\.go
+      - path: bridge/internal/core/plugin/.*_test\.go
         linters: [bodyclose]
       # Long strings.
       - linters: [lll]
@@ -145,8 +145,8 @@ linters:
         path: "(\
           agent/internal/(cloud/identity|cluster/run|config/(accounts|config|docs|secrets)|execute/differential|\
           credentials/(credentials|kubeconfig)|session/compression)_test|\
-          bridge/internal/store/(operation|wave)|\
-          bridge/internal/(config/(accounts|docs|policies)|armory/settings/check|operations/history)_test|\
+          bridge/internal/core/store/(operation|wave)|\
+          bridge/internal/(core/config/(accounts|docs|policies)|install/armory/settings/check|core/operations/history)_test|\
           repocheck/limits_test|integration/operations/kubelet_test|internal/kubeconfig/files_test|\
           testenv/(kubesvc|embedded/(definition|differential)_test))\\.go$"
       # Kubernetes still creates Endpoints, and Clouddriver's views show them.

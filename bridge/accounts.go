@@ -4,14 +4,14 @@ import (
 	"context"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/ownership"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/scan"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 

@@ -3,12 +3,12 @@ package bridge
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/api/deckapi"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/admin/api/deckapi"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/annotations"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/plugin"
 )
 
 // newPluginServer creates the server that Clouddriver's plugin calls.

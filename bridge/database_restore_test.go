@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/backup"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

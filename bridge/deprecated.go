@@ -3,8 +3,8 @@ package bridge
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/core/config"
 )
 
 // Examine calls DiagnoseOffline.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/cache"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

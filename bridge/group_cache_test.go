@@ -3,7 +3,7 @@ package bridge
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 )
 
 func TestMayTrustRows_RequiresSyncedSession(t *testing.T) {

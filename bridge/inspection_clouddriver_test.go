@@ -16,9 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/scenario"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

@@ -1,8 +1,8 @@
 package bridge
 
 import (
-	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 )
 
 func (b *Bridge) Inspector() *inspect.Inspector { return b.inspector }

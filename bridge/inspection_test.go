@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv/httpproxy"

@@ -1,8 +1,8 @@
 package bridge
 
 import (
-	"github.com/fairlead/fairlead/bridge/internal/api/viewsapi"
-	"github.com/fairlead/fairlead/bridge/internal/inventory"
+	"github.com/fairlead/fairlead/bridge/internal/admin/api/viewsapi"
+	"github.com/fairlead/fairlead/bridge/internal/admin/inventory"
 )
 
 func (b *Bridge) newInventoryIndex() *inventory.Index {

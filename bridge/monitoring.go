@@ -1,11 +1,11 @@
 package bridge
 
 import (
-	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
-	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
-	"github.com/fairlead/fairlead/bridge/internal/metrics"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
-	"github.com/fairlead/fairlead/bridge/internal/status"
+	"github.com/fairlead/fairlead/bridge/internal/admin/metrics"
+	"github.com/fairlead/fairlead/bridge/internal/admin/status"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacheprobe"
+	"github.com/fairlead/fairlead/bridge/internal/core/plugin"
 )
 
 // buildMonitoring creates the metrics endpoint and the monitor of readiness and problems.

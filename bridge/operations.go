@@ -1,11 +1,11 @@
 package bridge
 
 import (
-	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
-	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/peer"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/prefetch"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 )
 
 // buildOperations creates the components that route operations to sessions on this bridge and on other bridges.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/peer"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )

@@ -3,8 +3,8 @@ package bridge
 import (
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
-	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/polls"
+	"github.com/fairlead/fairlead/bridge/internal/core/plugin"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

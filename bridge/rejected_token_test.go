@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 )
 
 func TestProblems_IncludeRecentlyRejectedToken(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/cache"
-	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache"
+	"github.com/fairlead/fairlead/bridge/internal/core/session"
 	"github.com/fairlead/fairlead/internal/container"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -20,7 +20,7 @@ var stepTests = []stepTest{
 	{"manager roles created", "steps_060_test.go", "replaceManagersToken"},
 	{"AGENT_CONTEXT", "steps_060_test.go", "selectAgentContext"},
 	{"add `-o json`", "steps_060_test.go", "printSecretAsJSON"},
-	{"room for one more", "../../bridge/internal/maintenance/install/quota_test.go", "TestApply_NeedsRoomForOneMorePod"},
+	{"room for one more", "../../bridge/internal/install/quota_test.go", "TestApply_NeedsRoomForOneMorePod"},
 	{"rbac.namespaces", "../install/chartrender_test.go", "TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster"},
 	{"without pruning", "../install/chartupgrade_test.go", "TestChart_LeavesOnlyRenamedClusterRolesOf050"},
 	{"--approve unchecked", "../../bridge/builtin_names_test.go", "TestBuiltInNames_ReplacementNeedsApproval"},
@@ -31,7 +31,7 @@ var stepTests = []stepTest{
 	{"grant it `SELECT`", "steps_050_test.go", "grantSelect"},
 	// These steps only apply the current manifests.
 	{"Apply the alert rules", "../monitoring/rules_test.go", "TestAlerts_FireOnlyForTheirFault"},
-	{"With Istio", "../../bridge/internal/maintenance/install/istio_test.go",
+	{"With Istio", "../../bridge/internal/install/istio_test.go",
 		"TestIstio_LeavesAgentPortInMeshForUpgradeAndPlaintext"},
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 func TestAdminClient_MatchesService(t *testing.T) {
-	const file = root + "/bridge/internal/adminclient/procedures.go"
+	const file = root + "/bridge/internal/admin/adminclient/procedures.go"
 	sourceTemplate, err := template.ParseFiles(file + ".tmpl")
 	must.NoError(t, err)
 
@@ -37,8 +37,8 @@ func TestAdminClient_GenericInterfacesAreConfined(t *testing.T) {
 	genericInterface := regexp.MustCompile(`adminv1connect\.\w*AdminService(Client|Handler)\b`)
 	allowedFiles := []string{
 		"bridge/api.go",
-		"bridge/internal/adminclient/client.go",
-		"bridge/internal/api/pollingapi/polling.go",
+		"bridge/internal/admin/adminclient/client.go",
+		"bridge/internal/admin/api/pollingapi/polling.go",
 	}
 
 	repository := os.DirFS(root)

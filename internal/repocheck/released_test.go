@@ -129,7 +129,7 @@ func TestReleased_ChartValues(t *testing.T) {
 }
 
 func TestReleased_Routes(t *testing.T) {
-	content, err := os.ReadFile(root + "/bridge/internal/api/dynamicapi/openapi.json")
+	content, err := os.ReadFile(root + "/bridge/internal/admin/api/dynamicapi/openapi.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,6 +178,14 @@ func TestReleased_GoAPI(t *testing.T) {
 		"./proto/compress", "./proto/link", "./proto/logs", "./proto/metricspage", "./proto/proof")
 	if err != nil {
 		t.Fatal(err)
+	}
+	// Releases up to 0.6.0 spell two internal packages with other paths, which no program outside the module can name.
+	releasedPaths := strings.NewReplacer("/internal/core/config.", "/internal/config.",
+		"/internal/admin/doctor.", "/internal/doctor.")
+	for _, line := range lines {
+		if releasedLine := releasedPaths.Replace(line); releasedLine != line {
+			lines = append(lines, releasedLine)
+		}
 	}
 	released.Check(t, "go-api", lines)
 }

@@ -20,9 +20,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge"
+	"github.com/fairlead/fairlead/bridge/internal/admin/sidecar"
 	"github.com/fairlead/fairlead/bridge/internal/cli"
-	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/sidecar"
+	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/internal/container"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/proto/logs"

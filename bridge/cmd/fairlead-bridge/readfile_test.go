@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/install/discovery"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 

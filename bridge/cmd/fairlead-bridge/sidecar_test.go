@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge"
-	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/unreachable"

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge"
-	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/config"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/proto/logs"
 	"github.com/fairlead/fairlead/testenv/ports"

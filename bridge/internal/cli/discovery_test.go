@@ -26,7 +26,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/install/discovery"
 	"github.com/fairlead/fairlead/internal/testing/fakekubelet"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/install/report"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 

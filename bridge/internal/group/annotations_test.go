@@ -3,7 +3,7 @@ package group
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 )
 
 func TestRollout_WarnsAboutAnAnnotationWithoutEffect(t *testing.T) {

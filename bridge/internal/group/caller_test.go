@@ -3,7 +3,7 @@ package group
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

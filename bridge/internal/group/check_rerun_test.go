@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 )
 
 func TestRollout_GivesAnOlderCauseTheFullLimit(t *testing.T) {

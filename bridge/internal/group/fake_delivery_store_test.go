@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 )
 
 func (b *fakeBridge) readDelivery(group string, locked ...string) store.GroupDelivery {

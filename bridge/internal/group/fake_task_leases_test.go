@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/tasklease"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // fakeTaskLeases is the store of a plugin that holds no leases. Package tasklease tests leases with a real database.

@@ -7,6 +7,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/healthcheck"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/namespaces"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/prefetch"
+	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
@@ -20,11 +25,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/group/tasklease"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
-	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
-	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 )
 
 // runPartialFirstStage runs the first stage of the pipeline "release", in which shop-01 fails or is skipped and then

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

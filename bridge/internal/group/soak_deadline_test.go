@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

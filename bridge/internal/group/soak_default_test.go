@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 )
 
 // runWithDefaults runs a subtest with a group that sets no keys. Its waves are shop-00, and then the other members.

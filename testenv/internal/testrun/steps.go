@@ -17,8 +17,9 @@ const modulePath = "github.com/fairlead/fairlead"
 const toolsPathScript = `tools=$(bin/prepare path tools); export PATH="$tools:$PATH"; `
 
 // parserDirs hold the fuzz targets that are cheap to compile with coverage instrumentation.
-const parserDirs = "proto internal agent/internal/config bridge/internal/config bridge/internal/session/agentmetrics " +
-	"bridge/internal/operations/kubectl bridge/internal/armory/settings"
+const parserDirs = "proto internal agent/internal/config bridge/internal/core/config " +
+	"bridge/internal/core/session/agentmetrics bridge/internal/core/operations/kubectl " +
+	"bridge/internal/install/armory/settings"
 
 // needsRace reports whether pkg may start goroutines in the product. The two exceptions in proto have tests that check
 // that they start none.
@@ -30,9 +31,9 @@ func needsRace(pkg string) bool {
 // other concurrent packages whose tests are short.
 func racesInGate(pkg string) bool {
 	return slices.ContainsFunc([]string{
-		"./agent", "./bridge/internal/cache", "./bridge/internal/operations", "./bridge/internal/plugin",
-		"./bridge/internal/session",
-		"./bridge/internal/api/admin", "./bridge/internal/group/journal", "./bridge/internal/group/registry",
+		"./agent", "./bridge/internal/core/cache", "./bridge/internal/core/operations", "./bridge/internal/core/plugin",
+		"./bridge/internal/core/session",
+		"./bridge/internal/admin", "./bridge/internal/group/journal", "./bridge/internal/group/registry",
 		"./internal/backoff", "./internal/httplimits", "./internal/wake", "./proto/busy", "./proto/certfile",
 		"./proto/compress", "./proto/logs",
 	}, func(tree string) bool { return pkg == tree || strings.HasPrefix(pkg, tree+"/") })
@@ -41,11 +42,12 @@ func racesInGate(pkg string) bool {
 // slowPackages are started first, so that the other packages run alongside them.
 func slowPackages() []string {
 	return []string{
-		"./bridge/internal/console", "./bridge/internal/cli", "./agent/internal/execute", "./bridge/internal/session",
-		"./bridge", "./agent/internal/cluster", "./bridge/internal/store", "./bridge/internal/cache",
-		"./testenv/cmd/testenv", "./agent/internal/fleet", "./bridge/internal/operations/peer", "./agent",
+		"./bridge/internal/admin/console", "./bridge/internal/cli", "./agent/internal/execute",
+		"./bridge/internal/core/session",
+		"./bridge", "./agent/internal/cluster", "./bridge/internal/core/store", "./bridge/internal/core/cache",
+		"./testenv/cmd/testenv", "./agent/internal/fleet", "./bridge/internal/core/operations/peer", "./agent",
 		"./agent/internal/session", "./proto/link", "./testenv/fakekube", "./bridge/internal/group",
-		"./bridge/internal/identity", "./bridge/internal/maintenance/install",
+		"./bridge/internal/core/identity", "./bridge/internal/install",
 	}
 }
 
@@ -277,7 +279,8 @@ func mysqlStep() Step {
 	return Step{
 		Name: "mysql", Env: []string{"FAIRLEAD_TEST_DATABASE=mysql"},
 		Test: &GoTest{
-			Packages: []string{"./bridge/internal/store", "./bridge/internal/cache", "./integration/endtoend"},
+			Packages: []string{"./bridge/internal/core/store", "./bridge/internal/core/cache",
+				"./integration/endtoend"},
 		},
 	}
 }
@@ -288,7 +291,7 @@ func postgresGateStep() Step {
 	return Step{
 		Name: "postgres", Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"},
 		Test: &GoTest{
-			Packages: []string{"./integration/endtoend", "./bridge/internal/store", "./bridge/internal/group"},
+			Packages: []string{"./integration/endtoend", "./bridge/internal/core/store", "./bridge/internal/group"},
 			Run:      "^Test(Store_WithRealServer$|(RolloutJournal|Scrub|PutAccount|ConflictingCachedNames|EndToEnd)_)",
 		},
 	}
@@ -307,10 +310,13 @@ func postgresSteps() []Step {
 	}
 	return []Step{
 		step("postgres", GoTest{Skip: "^" + independent, Packages: []string{
-			"./bridge", "./bridge/internal/store", "./bridge/internal/cache", "./bridge/internal/session",
-			"./bridge/internal/session/directory", "./bridge/internal/accounts", "./bridge/internal/accounts/dynamic",
-			"./bridge/internal/accounts/rejected", "./bridge/internal/accounts/scan", "./bridge/internal/identity",
-			"./bridge/internal/api/viewsapi", "./bridge/internal/operations", "./integration/endtoend",
+			"./bridge", "./bridge/internal/core/store", "./bridge/internal/core/cache",
+			"./bridge/internal/core/session",
+			"./bridge/internal/core/session/directory", "./bridge/internal/core/accounts",
+			"./bridge/internal/core/accounts/dynamic",
+			"./bridge/internal/core/accounts/rejected", "./bridge/internal/migrate/scan",
+			"./bridge/internal/core/identity",
+			"./bridge/internal/admin/api/viewsapi", "./bridge/internal/core/operations", "./integration/endtoend",
 			"./integration/agentrestart",
 		}}),
 		// These commands depend on the inventory index, the rollout journal and Armory's tables.
@@ -344,7 +350,8 @@ func postgresReleaseSteps() (steps []Step) {
 		steps = append(steps, Step{
 			Name: "postgres-" + major,
 			Env:  []string{"FAIRLEAD_TEST_DATABASE=postgres", build.PostgresVariable + "=" + major},
-			Test: &GoTest{Packages: []string{"./bridge/internal/store"}, Run: "^Test(Postgres_|Store_WithRealServer$)"},
+			Test: &GoTest{Packages: []string{"./bridge/internal/core/store"},
+				Run: "^Test(Postgres_|Store_WithRealServer$)"},
 		})
 	}
 	return steps

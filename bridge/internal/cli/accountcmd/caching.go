@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"

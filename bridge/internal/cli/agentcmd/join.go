@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/join"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/shell"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/agentupgrade"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/agentupgrade"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/console/consoleproxy"
+	"github.com/fairlead/fairlead/bridge/internal/admin/console/consoleproxy"
 )
 
 // Launch opens a secret URL in the user's browser. It does not pass the URL as an argument, because other local

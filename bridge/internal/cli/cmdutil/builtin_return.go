@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 )
 
 // IsBuiltInReturn reports whether a built-in account has taken the name of a released or removed account.

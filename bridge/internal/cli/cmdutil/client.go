@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/adminclient"
+	"github.com/fairlead/fairlead/bridge/internal/admin/adminclient"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/loginstore"
-	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity/sso"
 )
 
 // findLogin returns the stored login for --bridge, or the last login if no URL is set. It returns nil if there is none.

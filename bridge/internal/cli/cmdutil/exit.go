@@ -10,9 +10,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/apierror"
-	"github.com/fairlead/fairlead/bridge/internal/legacy"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/admin/apierror"
+	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
+	"github.com/fairlead/fairlead/bridge/internal/install/discovery"
 	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/install/discovery"
 )
 
 // KubeFlags select the cluster and the namespace that run Spinnaker and the bridge.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/loginstore"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/install/discovery"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 

@@ -12,9 +12,9 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/console/consoleproxy"
 	"github.com/fairlead/fairlead/bridge/internal/cli/browser"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/console/consoleproxy"
 )
 
 // NewCommand returns the "console" command.

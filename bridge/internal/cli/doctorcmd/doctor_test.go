@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/core/config"
 )
 
 func TestMergeFindings_ListsSkippedCheckOnce(t *testing.T) {

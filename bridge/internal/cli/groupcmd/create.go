@@ -3,8 +3,8 @@ package groupcmd
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 )
 
 func groupCreateCommand(o *cmdutil.Options) *cobra.Command {

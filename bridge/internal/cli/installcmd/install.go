@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/install"
+	"github.com/fairlead/fairlead/bridge/internal/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/install/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/install/spinnaker"
 )
 
 // NewCommand returns the "install" command.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/install/report"
 	"github.com/fairlead/fairlead/internal/release"
 )
 

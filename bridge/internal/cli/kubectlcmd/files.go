@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/cli/manifestfile"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
-	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/loginstore"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity/sso"
 )
 
 type loginFlags struct {

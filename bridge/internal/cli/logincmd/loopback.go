@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/browser"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity/sso"
 	"github.com/fairlead/fairlead/internal/httplimits"
 )
 

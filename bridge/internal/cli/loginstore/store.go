@@ -22,7 +22,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity/sso"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/armory/helmvalues"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/install/armory/helmvalues"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 

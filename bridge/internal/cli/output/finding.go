@@ -4,7 +4,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/bridge/internal/base/problem"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

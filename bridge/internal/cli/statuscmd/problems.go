@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/problem"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/install"
+	"github.com/fairlead/fairlead/bridge/internal/install/spinnaker"
 )
 
 func removeFromHalyard(out io.Writer, directory string) error {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/migration"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

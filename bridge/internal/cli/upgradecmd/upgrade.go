@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/doctor"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/upgrade"
+	"github.com/fairlead/fairlead/bridge/internal/install/upgrade"
 	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )

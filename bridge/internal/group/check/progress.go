@@ -3,8 +3,8 @@ package check
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file measures the progress of a workload, which can reset the timeout of a check.

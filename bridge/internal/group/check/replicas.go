@@ -3,13 +3,13 @@ package check
 import (
 	"context"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/scaling"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/podrestart"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )

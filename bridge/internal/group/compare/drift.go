@@ -8,17 +8,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // This file runs "fairlead group drift", which compares the live objects of a group's members with its desired state.

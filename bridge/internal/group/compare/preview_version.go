@@ -3,11 +3,11 @@ package compare
 import (
 	"sync"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file predicts the versions that a deploy would use. Clouddriver chooses one version for the whole group from the

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/kubectl"
 	"github.com/fairlead/fairlead/bridge/internal/group/job"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -15,7 +16,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
-	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/shell"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"maps"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file finds the earlier attempts of a change that must not be applied twice.

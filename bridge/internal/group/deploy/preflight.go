@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -12,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

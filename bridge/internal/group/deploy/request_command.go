@@ -12,15 +12,15 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 )
 
 // withStageTimeout returns the group's settings for a stage that may set stableManifestTimeoutMinutes. Orca applies

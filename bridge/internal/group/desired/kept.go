@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file decides what a deploy keeps of earlier patches and scales. An apply leaves the fields that its manifest

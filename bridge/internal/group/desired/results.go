@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // This file reads the live objects that a rollout has recorded for its rollback.

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // This file updates the desired state for a rollback.

@@ -3,10 +3,10 @@ package desired
 import (
 	"encoding/json"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file stores manifests with placeholders in the desired state, and substitutes them again for a member.

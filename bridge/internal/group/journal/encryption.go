@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // Encrypter encrypts and decrypts stored data. It is implemented by the bridge's encryption key.

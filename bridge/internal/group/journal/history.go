@@ -11,13 +11,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
-	"github.com/fairlead/fairlead/bridge/internal/legacy"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // This file converts the journal and the operation history to the events of package history. The number of statements

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 )
 
 // MaxConcurrentSaves and maxConcurrentHeartbeats limit the database connections that leases use. Heartbeats have their

@@ -7,11 +7,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
-	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

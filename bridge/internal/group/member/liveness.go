@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

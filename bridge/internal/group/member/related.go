@@ -3,7 +3,7 @@ package member
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/related"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/related"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 

@@ -3,7 +3,7 @@ package registry
 import (
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 )
 
 // ListChanges implements call.Accounts. The result has every group, because any account can affect a group.

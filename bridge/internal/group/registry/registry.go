@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/accountname"
 )
 

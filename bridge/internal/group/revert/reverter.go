@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/job"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
@@ -17,8 +19,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // In the journal, a rollout that waits for Fiat looks like a rollout whose bridge or Clouddriver has stopped.

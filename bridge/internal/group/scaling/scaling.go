@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
 )
 
 // kedaLabel marks the autoscalers that KEDA creates. Its value is the name of their ScaledObject.

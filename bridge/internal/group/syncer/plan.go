@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 )
 

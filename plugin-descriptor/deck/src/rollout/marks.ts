@@ -1,5 +1,5 @@
 // This file chooses the symbols and labels of states, with the console's rules.
-import rules from '../../../../bridge/internal/console/rollout_marks.json';
+import rules from '../../../../bridge/internal/admin/console/rollout_marks.json';
 import { fold, type NonEmpty } from '../fold';
 import { capitalize } from '../format';
 import type { Member, Rollout } from '../views';

@@ -12,8 +12,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // Comparison lists the fields in which two objects differ.

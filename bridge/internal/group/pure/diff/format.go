@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/truncate"
 )

@@ -11,8 +11,8 @@ import (
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

@@ -3,7 +3,7 @@ package diff
 import (
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file defines what an event did to one object in one member.

@@ -3,7 +3,7 @@ package history
 import (
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 )
 
 // This file defines which objects Kubernetes deletes together with a Namespace or a CRD.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

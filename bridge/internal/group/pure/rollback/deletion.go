@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 )
 
 // This file decides whether a rollback may delete an object: who created it, what goes with it, and who needs it.

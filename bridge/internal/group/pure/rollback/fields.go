@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file reads, selects and compares the fields of objects. No function modifies its arguments.

@@ -3,8 +3,8 @@ package rollback
 import (
 	"encoding/json"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 

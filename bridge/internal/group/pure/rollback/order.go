@@ -1,6 +1,6 @@
 package rollback
 
-import "github.com/fairlead/fairlead/bridge/internal/kube"
+import "github.com/fairlead/fairlead/bridge/internal/base/kube"
 
 // This file relates the changes of one member to each other.
 

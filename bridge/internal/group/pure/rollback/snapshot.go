@@ -8,8 +8,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 

@@ -3,9 +3,9 @@ package rolloutview
 import (
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 )
 
 // maxPlaceholders limits the placeholders and escape sequences in one manifest or patch.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 )
 
 // This file keeps the values of a deploy, so that later changes to the group do not affect them.

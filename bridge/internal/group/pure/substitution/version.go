@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 )
 
 // This file recovers the template of a versioned object. Clouddriver reuses a version if its last applied manifest

@@ -14,7 +14,7 @@ import java.util.zip.CRC32;
 
 /**
  * The revisions that one request has read. The bridge divides each account's rows into slots, and changes a slot's
- * revision in the transaction that changes its rows or links. bridge/internal/cache/revision.go defines the slots.
+ * revision in the transaction that changes its rows or links. bridge/internal/core/cache/revision.go defines the slots.
  */
 final class Revisions {
   static final int CLUSTER_KEYS_SLOT = 1025, NETWORK_POLICY_KEYS_SLOT = 1026;

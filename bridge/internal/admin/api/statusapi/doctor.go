@@ -1,0 +1,68 @@
+package statusapi
+
+import (
+	"context"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/base/dsn"
+	"github.com/fairlead/fairlead/bridge/internal/core/session"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// diagnose runs all checks: those behind the list of problems, and those that are expensive or only give advice.
+func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
+	scanCtx, cancel := context.WithTimeout(ctx, doctorScanTimeout)
+	defer cancel()
+	scanErr := errDatabaseUnavailable
+	if s.Monitor.IsDatabaseUp() {
+		scanErr = s.Manifests.Scan(scanCtx)
+	}
+	target := s.Monitor.Target()
+	target.Database = s.Store
+	if s.addFleet(ctx, target, s.Store.Tokens); target.Groups != nil {
+		target.Groups.ManifestsErr = scanErr
+	}
+	if target.AccountsHeader == nil {
+		target.AccountsHeader = doctor.NewAccountsHeader(s.Plugin.AccountNames(), nil)
+	}
+	advisor := session.NewUpgradeAdvisor(s.Version)
+	for _, sess := range s.Sessions.Sessions() {
+		target.Agents = append(target.Agents, doctor.AgentStatus{Name: sess.Agent.GetName(),
+			Version: sess.Agent.GetVersion(), OutdatedReason: advisor.Advise(sess.Agent).Reason})
+	}
+	target.Replacements = s.replacements(ctx)
+	if address := s.Trust.AgentsAddress(); address != "" {
+		target.AgentEndpoint = &doctor.Endpoint{Address: address, CAPin: s.Trust.PresentedPin()}
+	}
+	findings := s.addSSOFinding(ctx, s.Monitor.WithRemoteProblems(doctor.Run(ctx, target)))
+	doctor.SortBySeverity(findings)
+	return findings
+}
+
+// Diagnose runs the doctor's checks and returns their findings.
+func (s *StatusHandler) Diagnose(ctx context.Context,
+	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
+	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
+	defer cancel()
+	response := &adminv1.DiagnoseResponse{AgentsAddress: s.Trust.AgentsAddress(), CaPin: s.Trust.PresentedPin(),
+		CacheMode: s.Config.Cache.Mode}
+	if l, ok := dsn.Locate(s.Config.Database.DSN); ok {
+		response.Database = &adminv1.DatabaseLocation{Product: l.Product, Address: l.Address, Name: l.Database,
+			Schema: l.Schema}
+	}
+	for _, f := range s.diagnose(ctx) {
+		response.Findings = append(response.Findings, f.ToProto())
+	}
+	response.Now = timestamppb.New(time.Now())
+	return connect.NewResponse(response), nil
+}
+
+// diagnoseTimeout limits all checks together. Each check also has its own timeout.
+const diagnoseTimeout = time.Minute
+
+// doctorScanTimeout limits the scan of the stored manifests.
+const doctorScanTimeout = 10 * time.Second

@@ -1,0 +1,142 @@
+package statusapi
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/base/problem"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/internal/permission"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const (
+	// fleetCheckInterval is how often the problems of the fleet are updated for the metrics and the probes.
+	fleetCheckInterval = 15 * time.Second
+	// largeFleetCheckInterval applies from minLargeFleetAccounts, because each check copies every account. A status
+	// request always runs its own check.
+	largeFleetCheckInterval = 45 * time.Second
+	minLargeFleetAccounts   = 1000
+	// fleetCheckTimeout limits the delay that a slow database adds to a status request.
+	fleetCheckTimeout = 2 * time.Second
+)
+
+// Run keeps the problems of the fleet current until ctx ends.
+func (s *StatusHandler) Run(ctx context.Context) error {
+	ctx = admin.WithCaller(ctx, admin.Caller{Identity: identity.Identity{Role: identity.RoleViewer}})
+	for {
+		interval := fleetCheckInterval
+		if s.Registry.Len() >= minLargeFleetAccounts {
+			interval = largeFleetCheckInterval
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(interval):
+			s.fleetProblems(ctx)
+		}
+	}
+}
+
+// fleetProblems returns the problems of the accounts, groups and tokens that the caller can see. A complete result
+// also goes to the monitor, so that the metrics and the probes are never older than the last status.
+func (s *StatusHandler) fleetProblems(ctx context.Context) []problem.Finding {
+	target := &doctor.Target{Now: time.Now()}
+	s.addFleet(ctx, target, s.loadRejectedTokens)
+	list := doctor.Problems(target)
+	if !admin.VisibilityFromContext(ctx).IsLimited() && ctx.Err() == nil {
+		s.Monitor.SetFleetProblems(list)
+	}
+	return list
+}
+
+// addFleet adds the accounts, groups and tokens that the caller can see to target.
+func (s *StatusHandler) addFleet(ctx context.Context, target *doctor.Target, loadTokens tokenLoader) {
+	ctx, cancel := context.WithTimeout(ctx, fleetCheckTimeout)
+	defer cancel()
+	var reads sync.WaitGroup
+	reads.Go(func() { target.Accounts = s.listAccounts(ctx) })
+	reads.Go(func() { target.Groups = s.checkGroups(ctx) })
+	target.Tokens = s.listTokens(ctx, loadTokens)
+	target.DelayedReturns = s.Registry.DelayedReturns(target.Now, admin.VisibilityFromContext(ctx).Includes)
+	reads.Wait()
+}
+
+type tokenLoader func(context.Context) ([]store.Token, error)
+
+func (s *StatusHandler) loadRejectedTokens(ctx context.Context) ([]store.Token, error) {
+	return s.Store.TokensRejectedSince(ctx, time.Now().Add(-doctor.RejectionReportPeriod).UnixMilli())
+}
+
+func (s *StatusHandler) listTokens(ctx context.Context, loadTokens tokenLoader) *doctor.TokensStatus {
+	rows, err := loadTokens(ctx)
+	tokens := &doctor.TokensStatus{Err: err, IsFleetToken: map[string]bool{}}
+	visibility := admin.VisibilityFromContext(ctx)
+	for _, row := range rows {
+		if visibility.IncludesAll(row.AccountPatterns) {
+			tokens.List = append(tokens.List, respond.Token(row))
+			tokens.IsFleetToken[row.ID] = s.Registry.CoversOnlyReplaceableAccounts(row.AccountPatterns)
+		}
+	}
+	for _, shared := range s.Trust.Tokens().SharedTokens() {
+		if visibility.IncludesAll(shared.AccountPatterns) {
+			tokens.Shared = append(tokens.Shared, shared)
+		}
+	}
+	if visibility.IsLimited() {
+		return tokens
+	}
+
+	restoredAt, restoreErr := s.Store.LastRestore(ctx)
+	tokens.Err = cmp.Or(err, restoreErr)
+	tokens.Ownership = s.Ownership.Report()
+	if restoredAt != 0 {
+		tokens.LastRestore = time.UnixMilli(restoredAt)
+	}
+	return tokens
+}
+
+// listAccounts returns the state of the visible accounts, including those that never connected.
+func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus {
+	list, err := s.AccountLister.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{Findings: true}))
+	if err != nil {
+		return &doctor.AccountsStatus{Error: strings.TrimPrefix(err.Error(), connect.CodeOf(err).String()+": ")}
+	}
+	result := &doctor.AccountsStatus{List: list.Msg.GetAccounts(),
+		PollProblems:  s.Polls.ProblemsOf(admin.VisibilityFromContext(ctx).Includes),
+		Declarations:  make([]*linkv1.Account, 0, len(list.Msg.GetAccounts())),
+		ByCacheFields: map[cachefields.Mode][]string{},
+		Permissions:   make(map[string]permission.Set, len(list.Msg.GetAccounts()))}
+	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
+		result.UsesFiat = selfCheck.FiatEnabled
+	}
+	var previous *linkv1.Account
+	var permissions permission.Set
+	for _, a := range result.List {
+		registered, _ := s.Registry.Get(a.GetName())
+		result.Declarations = append(result.Declarations, registered.Declaration)
+		if registered.IsDisconnected() {
+			continue
+		}
+		if previous == nil || !permission.HaveSameRoles(previous, registered.Declaration) {
+			previous = registered.Declaration
+			permissions = permission.FromAccount(previous)
+		}
+		result.Permissions[a.GetName()] = permissions
+		if mode, isKnown := registered.CacheFields(); isKnown {
+			result.ByCacheFields[mode] = append(result.ByCacheFields[mode], a.GetName())
+		}
+	}
+	return result
+}

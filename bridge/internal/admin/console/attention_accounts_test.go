@@ -1,0 +1,33 @@
+package console
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func TestAccountAttention_ShowsWaitingAccountInAmber(t *testing.T) {
+	a := &adminv1.Account{Name: "prod", State: "refused", Health: "degraded", Problem: "the name is in use",
+		ProblemCode: string(reasoncode.DeclarationRejected), Findings: []*adminv1.Finding{{Level: "warning"}}}
+
+	if got, want := accountStatuses(a), []statusPill{{"Waiting for adopt", "fair"}}; !slices.Equal(got, want) {
+		t.Errorf("got the statuses %v, want %v", got, want)
+	}
+	if got := accountAttention([]*adminv1.Account{a}, "").CSSClass(); got != "fair" {
+		t.Errorf("the Fleet page is %q, want fair", got)
+	}
+}
+
+func TestProblemAttention_ShowsWarningOfHealthyAccount(t *testing.T) {
+	findings := []*adminv1.Finding{
+		{Check: "accounts-work", Level: "warning", ReasonCode: string(reasoncode.NamespaceMissing)},
+		{Check: "accounts-work", Level: "fault", ReasonCode: string(reasoncode.AccessLost)},
+	}
+	items := problemAttention(identity.Identity{}, findings, "").Items
+	if len(items) != 1 || items[0].State != "Warning" {
+		t.Errorf("got %v, want only the warning", items)
+	}
+}

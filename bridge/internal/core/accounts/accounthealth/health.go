@@ -1,0 +1,146 @@
+// Package accounthealth classifies accounts for the admin API, the CLI and the console, so that all three agree.
+//
+// Health reports whether an account works. ConnectionStatus reports only whether an agent serves it: an account whose
+// credentials are rejected is connected and degraded. An unknown state is never healthy.
+package accounthealth
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NoAccountsAdvice is what to do if there are no accounts. An account exists only after its agent has connected.
+const NoAccountsAdvice = `if you just installed an agent, wait for the agent to connect ` +
+	`("fairlead account list --watch"), or check its pod's logs. ` +
+	`Otherwise, run "fairlead agent join --account NAME --enroll-within 1h"`
+
+// Health is the value of the health field of an account.
+type Health string
+
+// These are the values of Health. If several apply to an account, the order of precedence is Disconnected, Degraded,
+// Reconnecting, Paused and Frozen.
+const (
+	// Healthy means that an agent serves the account and reports no problem.
+	Healthy Health = "healthy"
+	// Degraded means that the account has a problem other than a missing agent, such as rejected credentials.
+	Degraded Health = "degraded"
+	// Disconnected means that an agent should serve the account and none does.
+	Disconnected Health = "disconnected"
+	// Reconnecting means that the account's last session ended seconds ago, without a known problem. Every agent
+	// reconnects periodically, and operations wait meanwhile. Only a bridge can report this value.
+	Reconnecting Health = "reconnecting"
+	// Paused means that the account is intentionally not cached: it was paused, released or deactivated.
+	Paused Health = "paused"
+	// Frozen means that the account works, but a freeze rejects changes.
+	Frozen Health = "frozen"
+)
+
+// All returns every value, the most severe first.
+func All() []Health { return []Health{Disconnected, Degraded, Paused, Frozen, Reconnecting, Healthy} }
+
+// String returns the name to display, such as "Healthy".
+func (h Health) String() string {
+	if h == "" {
+		return ""
+	}
+	return strings.ToUpper(string(h[:1])) + string(h[1:])
+}
+
+// NeedsAttention reports whether the account has an unintended problem. A pause or a freeze is intentional.
+func (h Health) NeedsAttention() bool { return h == Degraded || h == Disconnected }
+
+// ForAccount returns the health that the bridge reported for an account. Bridges of 0.2.0 and earlier report no health,
+// and newer bridges may report an unknown value. In both cases, ForAccount derives the health from the account's other
+// fields.
+func ForAccount(a *adminv1.Account) Health {
+	if reported := Health(a.GetHealth()); slices.Contains(All(), reported) {
+		return reported
+	}
+	switch a.GetState() {
+	case "connected":
+		switch {
+		case a.GetProblem() != "":
+			return Degraded
+		case a.GetFreeze() != nil:
+			return Frozen
+		}
+		return Healthy
+	case "paused":
+		// ServedByArmory is only the reason for the pause, so it does not degrade the account.
+		code := legacy.ProblemCode(a.GetProblemCode(), a.GetProblem())
+		if code != "" && code != reasoncode.ServedByArmory {
+			return Degraded
+		}
+		return Paused
+	case "released", "inactive", "to_deactivate", "deactivating", "deleting":
+		return Paused
+	case "delete_failed":
+		return Degraded
+	}
+	return Disconnected
+}
+
+// IsReconnecting reports whether a stale account is probably only between two sessions.
+func IsReconnecting(a *adminv1.Account) bool { return a.GetHealth() == string(Reconnecting) }
+
+// IsNotLoaded reports whether no agent serves the account because a connected agent cannot load it. Such an account
+// lists that agent's bridge.
+func IsNotLoaded(a *adminv1.Account) bool {
+	code := reasoncode.Code(a.GetProblemCode())
+	return (a.GetState() == "refused" || a.GetState() == "stale") && len(a.GetBridges()) > 0 &&
+		code != "" && code != reasoncode.DeclarationRejected
+}
+
+// ConnectionStatus returns the display text for an account's connection state, such as "Connected" or "Not assigned".
+func ConnectionStatus(a *adminv1.Account) string {
+	if IsNotLoaded(a) {
+		return "Not loaded"
+	}
+	if IsWaiting(a) {
+		return "Waiting"
+	}
+	if IsReconnecting(a) {
+		return "Connecting"
+	}
+	switch a.GetState() {
+	case "connected", "paused":
+		return "Connected"
+	case "released":
+		return "Released"
+	case "refused":
+		return "Rejected"
+	case "to_migrate", "activating":
+		return "Connecting"
+	case "inactive", "failed":
+		return "Not assigned"
+	case "to_deactivate", "deactivating", "deleting", "delete_failed":
+		return "Removing"
+	}
+	return "Disconnected"
+}
+
+// WaitingLabel is displayed instead of Degraded for an account for which IsWaiting is true, because waiting is a normal
+// step of a move. It is not a value of the API.
+const WaitingLabel = "Waiting for adopt"
+
+// Label returns the display text for an account's health.
+func Label(a *adminv1.Account) string {
+	if IsWaiting(a) {
+		return WaitingLabel
+	}
+	return ForAccount(a).String()
+}
+
+// WaitingAdvice is the next step for an account for which IsWaiting is true.
+const WaitingAdvice = `run "fairlead adopt" to compare and move it, or remove the account from the agent`
+
+// IsWaiting reports whether an agent declares a name that a built-in account still serves. Without such an account, a
+// rejected account is disconnected.
+func IsWaiting(a *adminv1.Account) bool {
+	isRejected := a.GetState() == "refused" && reasoncode.Code(a.GetProblemCode()) == reasoncode.DeclarationRejected
+	return isRejected && a.GetHealth() == string(Degraded)
+}

@@ -1,0 +1,359 @@
+package builtin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/base/dirty"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/accountname"
+	"github.com/fairlead/fairlead/internal/permission"
+)
+
+const (
+	kubernetes = "kubernetes"
+	// reportTTL is three of the plugin's report intervals.
+	reportTTL = 3 * time.Minute
+)
+
+// The reasons for a claim. They are stored.
+const (
+	// ReasonFirst means that Clouddriver loaded the account or group before a built-in account had its name.
+	ReasonFirst = "first"
+	// ReasonUpgrade means that an earlier release, which did not check names, accepted the account or group.
+	ReasonUpgrade = "upgrade"
+	// ReasonMigrated means that the account was adopted, imported or migrated.
+	ReasonMigrated = "migrated"
+	// ReasonApproved means that an operator allowed the replacement.
+	ReasonApproved = "approved"
+	// ReasonReleased means that the account had a claim when a user released it, so a user can resume it.
+	ReasonReleased = "released"
+)
+
+// Account is an account that Clouddriver defines itself.
+type Account struct {
+	Name        string         `json:"name"`
+	Provider    string         `json:"provider"`
+	Permissions permission.Set `json:"permissions"`
+	// Owner is who serves the name in the reporting replica. It is empty if the name is not loaded.
+	Owner Owner `json:"owner,omitempty"`
+	// Settings is the result of EncodeSettings. It is empty if the settings are unknown.
+	Settings json.RawMessage `json:"settings,omitempty"`
+}
+
+func (a Account) String() string { return fmt.Sprintf("built-in account %q (%s)", a.Name, a.Provider) }
+
+// isReplaceableBy reports whether Clouddriver would load an account with this name instead of a, and not next to it.
+func (a Account) isReplaceableBy(name string) bool { return a.Name == name && a.Provider == kubernetes }
+
+// Options configures an Index.
+type Options struct {
+	Store *store.Store
+	// ApplicationsTable is Clouddriver's application table. It is empty in polling mode.
+	ApplicationsTable string
+	// GroupNames returns the names of all groups, in a new slice.
+	GroupNames func() []string
+	// IsServedByArmory reports whether the Armory Scale Agent serves an account now.
+	IsServedByArmory func(ctx context.Context, name string) (bool, error)
+	// OnChange is called after the built-in accounts or the claims have changed. reconsider is true if the change may
+	// admit an account that was rejected.
+	OnChange func(reconsider bool)
+}
+
+// Index holds the built-in accounts and the claims. It is safe for concurrent use.
+type Index struct {
+	opts     Options
+	replicas *replicaReader
+	// hasRejected is true if an agent was rejected since the last call of OnChange.
+	hasRejected atomic.Bool
+	// updateLock serializes updates, so that an older result cannot replace a newer one. It is a channel so that
+	// waiting for it can be canceled. It guards claimsCursor and cachedNames.
+	updateLock   chan struct{}
+	claimsCursor store.ChangeCursor
+	// cachedNames has the names that cacheClaim has set since the last refresh, possibly over a newer claim.
+	cachedNames []string
+	// changedNames holds the result of TakeChangedNames.
+	changedNames dirty.Set
+
+	mu            sync.Mutex
+	reportsDigest string
+	reported      map[string][]Account // by folded name
+	claims        map[store.ClaimKey]string
+}
+
+// New returns an empty index. Load must succeed before accounts are listed or admitted.
+func New(opts Options) *Index {
+	return &Index{opts: opts, updateLock: make(chan struct{}, 1), claims: map[store.ClaimKey]string{},
+		claimsCursor: store.ChangeCursor{Kind: store.ClaimChanges, Digest: opts.Store.ClaimsDigest},
+		replicas:     newReplicaReader(opts.Store.BuiltInReplicas)}
+}
+
+// Load reads the database. After an upgrade, it also gives the configured groups their claims, which the migration
+// cannot do.
+func (x *Index) Load(ctx context.Context) error {
+	placeholder := store.ClaimKey{Name: "*", IsGroup: true}
+	if err := x.Refresh(ctx); err != nil || x.IsTentative(placeholder) {
+		return err
+	}
+	var groups []store.ClaimKey
+	for _, name := range x.opts.GroupNames() {
+		groups = append(groups, store.ClaimKey{Name: name, IsGroup: true})
+	}
+	if err := x.opts.Store.AddClaims(ctx, groups, ReasonUpgrade); err != nil {
+		return err
+	}
+	if _, err := x.opts.Store.DeleteClaim(ctx, placeholder); err != nil {
+		return err
+	}
+	return x.Refresh(ctx)
+}
+
+// Refresh reads the changes that other bridges have made.
+func (x *Index) Refresh(ctx context.Context) error {
+	if _, err := x.refreshReports(ctx); err != nil {
+		return err
+	}
+	return x.update(ctx, func() (changed bool, err error) {
+		x.claimsCursor.Recheck(x.cachedNames)
+		err = x.opts.Store.ApplyChanges(ctx, &x.claimsCursor, func(changes store.Changes) (err error) {
+			if changes.All {
+				changed, err = x.reloadAllClaims(ctx)
+			} else {
+				changed, err = x.reloadClaims(ctx, changes.Keys)
+			}
+			return err
+		})
+		if err == nil {
+			x.cachedNames = nil
+		}
+		return changed, err
+	})
+}
+
+func (x *Index) reloadAllClaims(ctx context.Context) (mayHaveChanged bool, err error) {
+	claims, err := x.opts.Store.Claims(ctx)
+	if err != nil {
+		return false, err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	mayHaveChanged = len(claims)+len(x.claims) > 0 // A handover can change without its reason.
+	x.claims = claims
+	x.changedNames.Add(allNames)
+	return mayHaveChanged, nil
+}
+
+func (x *Index) reloadClaims(ctx context.Context, names []string) (mayHaveChanged bool, err error) {
+	claims, err := x.opts.Store.ClaimsOf(ctx, names)
+	if err != nil {
+		return false, err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, name := range names {
+		delete(x.claims, store.ClaimKey{Name: name})
+		delete(x.claims, store.ClaimKey{Name: name, IsGroup: true})
+	}
+	maps.Copy(x.claims, claims)
+	x.changedNames.Add(names...)
+	return len(names) > 0, nil
+}
+
+// refreshReports reads the reports if they have changed, and reports whether there are any.
+func (x *Index) refreshReports(ctx context.Context) (bool, error) {
+	digest, err := x.opts.Store.BuiltInReportsDigest(ctx)
+	x.mu.Lock()
+	unchanged := digest == x.reportsDigest
+	x.mu.Unlock()
+	if err != nil || unchanged {
+		return digest != "", err
+	}
+	return digest != "", x.update(ctx, func() (bool, error) {
+		reports, err := x.opts.Store.BuiltInReports(ctx)
+		if err != nil {
+			return false, err
+		}
+		reported := map[string][]Account{}
+		for _, text := range slices.Compact(reports) {
+			report, err := decodeReport(text)
+			if err != nil {
+				return false, err
+			}
+			for _, a := range report.Accounts {
+				key := accountname.Fold(a.Name)
+				reported[key] = append(reported[key], a)
+			}
+		}
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.reported, x.reportsDigest = reported, digest
+		x.changedNames.Add(allNames)
+		return true, nil
+	})
+}
+
+func (x *Index) update(ctx context.Context, apply func() (changed bool, err error)) error {
+	select {
+	case x.updateLock <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	changed, err := apply()
+	<-x.updateLock
+	if changed {
+		x.opts.OnChange(x.hasRejected.Swap(false))
+	}
+	return err
+}
+
+// cacheClaim applies a stored change without reading all claims. An empty reason deletes the claim.
+func (x *Index) cacheClaim(ctx context.Context, key store.ClaimKey, reason string) error {
+	return x.update(ctx, func() (bool, error) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.cachedNames = append(x.cachedNames, key.Name)
+		x.claims[key] = reason
+		x.changedNames.Add(key.Name)
+		if reason == "" {
+			delete(x.claims, key)
+		}
+		return true, nil
+	})
+}
+
+// Record stores the report of a Clouddriver replica. loaded lists the tentative accounts and groups that the replica
+// has loaded. They get a claim, unless another replica or the account storage has a built-in account with their name.
+// Record returns the digest for Renew.
+func (x *Index) Record(ctx context.Context, replica string, report Report, loaded []store.ClaimKey) (string, error) {
+	text, err := report.encode()
+	if err != nil {
+		return "", err
+	}
+	if err := x.opts.Store.PutBuiltInReport(ctx, replica, text, reportTTL); err != nil {
+		return "", err
+	}
+	return store.BuiltInReportDigest(text), x.reconcileClaims(ctx, loaded)
+}
+
+// Renew records that a replica's report is still true. It returns false if that report is no longer stored.
+func (x *Index) Renew(ctx context.Context, replica, digest string) (bool, error) {
+	return x.opts.Store.RenewBuiltInReport(ctx, replica, digest)
+}
+
+// reconcileClaims claims the loaded names that are free, and deletes the claims of deleted groups.
+func (x *Index) reconcileClaims(ctx context.Context, loaded []store.ClaimKey) error {
+	if err := x.Refresh(ctx); err != nil {
+		return err
+	}
+	var free []store.ClaimKey
+	for _, key := range loaded {
+		found, err := x.findDefined(ctx, key.Name)
+		if err != nil {
+			return err
+		}
+		if len(found) == 0 {
+			free = append(free, key)
+		}
+	}
+	if err := x.opts.Store.AddClaims(ctx, free, ReasonFirst); err != nil {
+		return err
+	}
+	groups := x.opts.GroupNames()
+	for key := range x.copyClaims() {
+		if key.IsGroup && key.Name != "*" && !slices.Contains(groups, key.Name) {
+			if _, err := x.opts.Store.DeleteClaim(ctx, key); err != nil {
+				return err
+			}
+		}
+	}
+	return x.Refresh(ctx)
+}
+
+// IsTentative reports whether an account or group has no claim.
+func (x *Index) IsTentative(key store.ClaimKey) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.claims[key] == ""
+}
+
+// IsContested reports whether an account or group has no claim, and a plugin has reported its name.
+func (x *Index) IsContested(key store.ClaimKey) bool {
+	return x.IsTentative(key) && len(x.findReported(key.Name)) > 0
+}
+
+// MayReplace reports whether an account may have taken the name of a built-in account. Unlike IsReplacement, it does
+// not read the database.
+func (x *Index) MayReplace(name string) bool {
+	x.mu.Lock()
+	reason := x.claims[store.ClaimKey{Name: name}]
+	x.mu.Unlock()
+	return reason != "" && reason != ReasonFirst || len(x.findReported(name)) > 0
+}
+
+func (x *Index) copyClaims() map[store.ClaimKey]string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return maps.Clone(x.claims)
+}
+
+// IsReported reports whether a Clouddriver has reported a built-in account whose name conflicts with name.
+func (x *Index) IsReported(name string) bool { return len(x.findReported(name)) > 0 }
+
+// Names returns the sorted names of the reported Kubernetes accounts, including those that agents replace.
+func (x *Index) Names() []string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	var names []string
+	for _, accounts := range x.reported {
+		for _, a := range accounts {
+			if a.Provider == kubernetes {
+				names = append(names, a.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (x *Index) findReported(name string) []Account {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if len(x.reported) == 0 {
+		return nil
+	}
+	return slices.Clone(x.reported[accountname.Fold(name)])
+}
+
+// findDefined returns the reported and the stored built-in accounts that conflict with name.
+func (x *Index) findDefined(ctx context.Context, name string) ([]Account, error) {
+	found := x.findReported(name)
+	stored, provider, err := x.opts.Store.FindClouddriverAccount(ctx, name)
+	if provider != "" {
+		found = append(found,
+			Account{Name: stored.Name, Provider: provider, Permissions: permission.Parse(stored.Body)})
+	}
+	return found, err
+}
+
+// find returns the built-in accounts that conflict with name. Until a plugin has reported, cached rows are the only
+// evidence of the accounts in Clouddriver's configuration.
+func (x *Index) find(ctx context.Context, name string) ([]Account, error) {
+	hasReport, err := x.refreshReports(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found, err := x.findDefined(ctx, name)
+	if err != nil || len(found) > 0 || hasReport || x.opts.ApplicationsTable == "" {
+		return found, err
+	}
+	if cached, err := x.opts.Store.IsCachedByClouddriver(ctx, x.opts.ApplicationsTable, name); err != nil || !cached {
+		return nil, err
+	}
+	return []Account{{Name: name, Provider: kubernetes}}, nil
+}

@@ -1,0 +1,95 @@
+package accounts
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/testing/protocmp"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+type allowAllScope struct{}
+
+func (allowAllScope) AgentKey() identity.AgentKey { return identity.AgentKey{} }
+func (allowAllScope) ManagerPatterns() []string   { return nil }
+func (allowAllScope) TeamPatterns() []string      { return nil }
+func (allowAllScope) DenialReason(string) string  { return "" }
+
+func (allowAllScope) Subject() string { return "everyone" }
+
+// The registry already has the declarations, so the test needs no database.
+func TestDeclare_ReturnsPolicyOnlyIfAccepted(t *testing.T) {
+	policy := Policy{Cache: &linkv1.CachePolicy{Kinds: []string{"configMap"}}}
+	r := New(Options{Log: slog.New(slog.DiscardHandler), PolicyFor: func(account string) Policy {
+		if account == "prod" {
+			return policy
+		}
+		return Policy{}
+	}})
+	agent := &linkv1.Agent{Name: "agent"}
+	for _, name := range []string{"prod", "test"} {
+		r.accounts[name] = &accountEntry{Account: Account{Declaration: &linkv1.Account{Name: name},
+			DeclaringAgent: "agent"}}
+	}
+	verdicts, err := r.Declare(context.Background(), agent, allowAllScope{}, nil,
+		[]*linkv1.Account{{Name: "prod"}, {Name: "test"}, {Name: "a/b"}})
+	if err != nil || len(verdicts) != 3 {
+		t.Fatal(verdicts, err)
+	}
+	if v := verdicts[0]; !v.GetAccepted() || !proto.Equal(v.GetCache(), policy.Cache) {
+		t.Error(v)
+	}
+	if v := verdicts[1]; !v.GetAccepted() || v.GetCache() != nil {
+		t.Error(v)
+	}
+	if v := verdicts[2]; v.GetAccepted() || v.GetCache() != nil {
+		t.Error(v)
+	}
+}
+
+func TestPolicy_DoesNotOverrideDeclaration(t *testing.T) {
+	declared := &linkv1.Account{Name: "a",
+		CustomResources: []*linkv1.CustomResource{{KubernetesKind: "A.example.com", DeployPriority: "1"}},
+		CachingPolicies: []*linkv1.CachingPolicy{{KubernetesKind: "pod", MaxEntriesPerAgent: 1}}}
+	before := proto.CloneOf(declared)
+	got := Policy{
+		Cache: &linkv1.CachePolicy{OnlySpinnakerManaged: true,
+			CachingPolicies: []*linkv1.CachingPolicy{{KubernetesKind: "pod", MaxEntriesPerAgent: 2},
+				{KubernetesKind: "job", MaxEntriesPerAgent: 3}}},
+		CustomResources: []*linkv1.CustomResource{{KubernetesKind: "A.example.com", DeployPriority: "2"},
+			{KubernetesKind: "B.example.com", SpinnakerKind: "serverGroups"}},
+	}.applyTo(declared)
+	want := &linkv1.Account{Name: "a", OnlySpinnakerManaged: true,
+		CustomResources: []*linkv1.CustomResource{{KubernetesKind: "A.example.com", DeployPriority: "1"},
+			{KubernetesKind: "B.example.com", SpinnakerKind: "serverGroups"}},
+		CachingPolicies: []*linkv1.CachingPolicy{{KubernetesKind: "pod", MaxEntriesPerAgent: 1},
+			{KubernetesKind: "job", MaxEntriesPerAgent: 3}}}
+	if diff := cmp.Diff(want, got, protocmp.Transform()); diff != "" {
+		t.Error(diff)
+	}
+	if !proto.Equal(declared, before) {
+		t.Error("the agent's declaration was changed")
+	}
+	if (Policy{Cache: &linkv1.CachePolicy{All: true}}).applyTo(declared) != declared {
+		t.Error("a policy that adds nothing copied the declaration")
+	}
+}
+
+func TestCoversOnlyReplaceableAccounts_RequiresEveryPattern(t *testing.T) {
+	r := New(Options{PolicyFor: func(name string) Policy {
+		return map[string]Policy{"edge-*": {ReplaceAfter: 1}}[name]
+	}})
+	if !r.CoversOnlyReplaceableAccounts([]string{"edge-*"}) {
+		t.Error("the pattern of the policy does not count")
+	}
+	for _, patterns := range [][]string{nil, {"*"}, {"edge-*", "prod"}} {
+		if r.CoversOnlyReplaceableAccounts(patterns) {
+			t.Errorf("the patterns %q count", patterns)
+		}
+	}
+}

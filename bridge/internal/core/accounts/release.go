@@ -1,0 +1,96 @@
+package accounts
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/shell"
+)
+
+// Release is like Remove, but agents that declare the account are then rejected until ResumeAccount is called. It
+// returns the number of deleted rows and whether the account existed.
+func (r *Registry) Release(ctx context.Context, name string) (deleted int, found bool, err error) {
+	needsReturn, err := r.needsReturn(ctx, name)
+	if err != nil {
+		return 0, false, err
+	}
+	if needsReturn {
+		return 0, true, r.returnAccount(ctx, name, store.CauseRelease)
+	}
+	if !r.Has(name) { // The account is unknown or already released. Any cached rows are Clouddriver's.
+		return 0, r.IsReleased(name), nil
+	}
+
+	if err := r.builtIn.RetainClaim(ctx, name); err != nil {
+		return 0, true, err
+	}
+	if err := r.opts.Store.ReleaseAccount(ctx, name); err != nil {
+		return 0, true, err
+	}
+	if err := r.pollAfter(ctx, time.Now()); err != nil {
+		return 0, true, err
+	}
+	return r.removeImmediately(ctx, name)
+}
+
+// ResumeAccount undoes Release or Pause, or cancels a pending return, so that an agent can cache the account again. It
+// reports whether there was anything to undo.
+func (r *Registry) ResumeAccount(ctx context.Context, name string) (found bool, err error) {
+	wasReturning, err := r.cancelReturn(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	wasPaused, err := r.Unpause(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	wasReleased, err := r.opts.Store.ResumeAccount(ctx, name)
+	if err != nil || !wasReleased {
+		return wasReturning || wasPaused, err
+	}
+
+	r.opts.Log.Info("account resumed", "account", name)
+	return true, r.pollAfter(ctx, time.Now())
+}
+
+// ReleasedAccounts returns the accounts that Release handed back to Clouddriver's built-in provider, with the time of
+// each release.
+func (r *Registry) ReleasedAccounts() map[string]time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.releasedAt)
+}
+
+// IsReleased reports whether Release has handed an account back to Clouddriver's built-in provider.
+func (r *Registry) IsReleased(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, released := r.releasedAt[name]
+	return released
+}
+
+// checkNotReleased returns the reason to reject an account that was handed back to Clouddriver's built-in provider. It
+// returns "" for any other account.
+func (r *Registry) checkNotReleased(name string) string {
+	if !r.IsReleased(name) {
+		return ""
+	}
+	return fmt.Sprintf(`account %q was released to Clouddriver's built-in Kubernetes provider; run "fairlead account resume %s" to return it to its agent`, name, shell.Quote(name))
+}
+
+// setReleasedAccounts replaces r.releasedAt, and notifies watchers if the set of names has changed. The caller must
+// hold r.mu.
+func (r *Registry) setReleasedAccounts(releases map[string]int64) {
+	next := millisToTimes(releases)
+	changed := sets.KeySet(r.releasedAt).SymmetricDifference(sets.KeySet(next))
+	r.releasedAt = next
+	if len(changed) > 0 {
+		r.changedNames.Add(changed.UnsortedList()...)
+		r.notifyChangedLocked()
+	}
+}

@@ -1,0 +1,260 @@
+package session
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/backoff"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file maintains attached accounts. It reacts to registry changes and verifies fences.
+
+// registryDebounceDelay is how long Run waits after the account registry changes, so that it handles a burst of changes
+// together.
+const registryDebounceDelay = 100 * time.Millisecond
+
+// Run maintains the accounts of all sessions until ctx is canceled.
+func (s *Service) Run(ctx context.Context) error {
+	s.cfg.Directory.Watch(&s.pending.fences)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.runAssigner(ctx) })
+	wg.Go(func() { s.runAudits(ctx) })
+	wg.Go(func() { s.runLossChecks(ctx) })
+	wg.Go(func() { s.runPolledRowScans(ctx) })
+	wg.Go(func() { s.runRepairs(ctx) })
+	wg.Go(func() { s.runBalancer(ctx) })
+	wg.Go(func() {
+		_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.newApplicationCheck())
+	})
+	fences := time.NewTicker(min(s.cfg.CacheCheckInterval, fenceCheckInterval))
+	defer fences.Stop()
+	for {
+		changed := s.cfg.Accounts.Changed()
+		s.reevaluateStaleSessions()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+			// Batch registry changes. The registry changes constantly while thousands of agents connect.
+			if backoff.Sleep(ctx, registryDebounceDelay) != nil {
+				return nil
+			}
+		case <-fences.C:
+			s.checkFences(ctx)
+			s.retryManagerRejections()
+			s.checkReplicaSettings(time.Now())
+		}
+	}
+}
+
+// RemoveAccount makes all sessions stop serving an account that is being removed. A session normally also discards the
+// agent's declaration of the account. It keeps the declaration in two cases:
+//   - The account was released, which means that a user handed it back to Clouddriver's built-in provider. The
+//     declaration is rejected but kept, so that it can be accepted again if the user reverses the release. The agent
+//     would not declare the account a second time.
+//   - The declaration was already rejected, because the account name belonged to another cluster or was denied to a
+//     manager. That name is about to become available.
+func (s *Service) RemoveAccount(account string) {
+	_, released := s.cfg.Accounts.ReleasedAccounts()[account]
+	entry, _ := s.cfg.Accounts.Get(account)
+	for _, sess := range s.allSessions() {
+		if !released && s.cfg.Accounts.HasClusterConflict(account, sess.instanceID()) {
+			continue
+		}
+		served := sess.servesAccount(account)
+		if !released && !served && sess.identity.ActsForManager() {
+			continue // retryManagerRejections accepts the declaration after the removal.
+		}
+		sess.updateStateMachine(func(now time.Time) {
+			if released {
+				sess.stateMachine.Reconsider(now)
+				return
+			}
+			sess.stateMachine.Removed(now, account)
+		})
+		if served && !released && entry.Declaration.GetDynamic() == 0 {
+			sess.scheduleReconnectToRedeclare(account)
+		}
+	}
+}
+
+// fenceCheckInterval is how often checkFences runs. With the directory's refresh, an idle session takes at most ten
+// seconds to detect that another session has attached its account.
+const fenceCheckInterval = 8 * time.Second
+
+// checkFences reattaches accounts whose fence no longer belongs to their session. Either another bridge has attached
+// the account, or the database was restored to an older state that would admit a stale writer.
+func (s *Service) checkFences(ctx context.Context) {
+	type attach struct {
+		session *session
+		fence   store.Fence
+	}
+	var suspects []attach
+	var accounts []string
+	for _, account := range s.pending.fences.Take() {
+		for _, d := range s.declarers.find(account) {
+			own := store.Fence{Account: account, HolderInstance: d.session.instanceID(),
+				Epoch: d.session.epoch(account)}
+			if own.Epoch != 0 && own != s.cfg.Directory.Fence(account) {
+				suspects = append(suspects, attach{d.session, own})
+				accounts = append(accounts, account)
+			}
+		}
+	}
+	s.pending.fences.Add(accounts...)
+
+	// The directory's fence may be older than the attach, so the database decides.
+	stored, err := s.cfg.Fences.ChangedFences(ctx, store.Changes{Keys: accounts})
+	if err != nil {
+		return // Ignore the error: the next cache write also checks the fence.
+	}
+	for _, a := range suspects {
+		account := a.fence.Account
+		if stored[account] == a.fence {
+			continue
+		}
+		a.session.updateStateMachine(func(now time.Time) {
+			if a.session.accounts.get(account).epoch == a.fence.Epoch { // Otherwise, it was reattached since.
+				a.session.stateMachine.Fenced(now, account, a.fence.Epoch)
+			}
+		})
+	}
+}
+
+func (s *Service) allSessions() []*session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.sessionsBySecret))
+}
+
+// reevaluateStaleSessions checks a session's accounts against the registry again if the earlier decision to accept or
+// reject one of them is out of date. That is the case if:
+//   - a user has handed the account back to Clouddriver's built-in provider, or has reversed that
+//   - an accepted account is missing from the registry, or a database restore has reverted its row
+//   - the account's name no longer belongs to another cluster, or the reason for that rejection has changed
+//   - an accepted account has moved to another cluster
+//   - an operator's agent has taken an account of a manager's agent into a foreign group
+func (s *Service) reevaluateStaleSessions() {
+	if !s.cfg.Accounts.IsComplete() {
+		return
+	}
+	changed := s.cfg.Accounts.TakeChangedNames()
+	s.pending.verdicts.Add(changed...)
+	s.pending.settings.Add(changed...)
+	s.reconsiderPending(func(d declarer) bool { return d.session.hasStaleVerdict(d.declaration) })
+}
+
+// reconsiderPending evaluates the accounts of each session again for which isDue selects a pending declaration. An
+// account stays pending until all of its declarations are accepted and current.
+func (s *Service) reconsiderPending(isDue func(declarer) bool) {
+	due := map[*session]bool{}
+	for _, account := range s.pending.verdicts.Take() {
+		for _, d := range s.declarers.find(account) {
+			if d.session.isUnaccepted(account) || d.session.hasStaleVerdict(d.declaration) {
+				s.pending.verdicts.Add(account)
+			}
+			if isDue(d) {
+				due[d.session] = true
+			}
+		}
+	}
+	for sess := range due {
+		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
+	}
+}
+
+// hasStaleVerdict reports whether one of the cases of reevaluateStaleSessions applies to a declaration.
+func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
+	registry := sess.service.cfg.Accounts
+	account := d.GetName()
+	isLost := registry.IsLostToForeignGroup(sess.identity, sess.service.cfg.DynamicAccounts, account)
+	isOutdated := registry.IsRejectionOutdated(sess.service.cfg.DynamicAccounts, account, sess.instanceID())
+
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if isLost && sess.accounts.get(account).isAccepted {
+		return true
+	}
+	if sess.servesFormerCluster(d) {
+		return true
+	}
+	wasReleased, isDeclared := sess.declaredAccounts[account]
+	if !isDeclared {
+		return false
+	}
+	if isOutdated {
+		return true
+	}
+	isRowLost := !registry.Has(account) || registry.NeedsRepair(account)
+	if sess.accounts.get(account).isAccepted && isRowLost {
+		return true
+	}
+	return registry.IsReleased(account) != wasReleased || registry.IsConflictResolved(account, sess.agent.GetInstance())
+}
+
+// servesFormerCluster reports whether the session serves an account that has since moved to another cluster or agent.
+// The caller must hold sess.mu.
+func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
+	if !sess.accounts.get(d.GetName()).isAccepted {
+		return false
+	}
+	return !sess.service.cfg.Accounts.MatchesBinding(d, sess.identity.AgentKey())
+}
+
+// retryManagerRejections checks the rejected accounts of managers' agents again. Their limits depend on groups and on
+// the owners of accounts, which any bridge can change.
+func (s *Service) retryManagerRejections() {
+	s.reconsiderPending(func(d declarer) bool {
+		return d.session.identity.ActsForManager() && d.session.isUnaccepted(d.declaration.GetName())
+	})
+}
+
+// isUnaccepted reports whether the agent declares an account that is not accepted.
+func (sess *session) isUnaccepted(account string) bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	_, isDeclared := sess.declaredAccounts[account]
+	return isDeclared && !sess.accounts.get(account).isAccepted
+}
+
+// ReevaluateAccounts checks the accounts of all sessions against the registry, and notifies the agents which accounts
+// are accepted. Call it when the bridge configuration changes.
+func (s *Service) ReevaluateAccounts() {
+	for _, sess := range s.allSessions() {
+		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
+	}
+}
+
+// ReevaluateRejectedAccounts is like ReevaluateAccounts, but skips the sessions whose accounts are all accepted.
+func (s *Service) ReevaluateRejectedAccounts() {
+	for _, sess := range s.allSessions() {
+		sess.updateStateMachine(func(now time.Time) {
+			for account := range sess.declaredAccounts {
+				if !sess.accounts.get(account).isAccepted {
+					sess.stateMachine.Reconsider(now)
+					return
+				}
+			}
+		})
+	}
+}
+
+// recordDeclaredAccounts records the accounts that the agent has declared. For each account, it also records whether
+// the account is in released, the accounts that were handed back to Clouddriver's built-in provider.
+func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released map[string]time.Time) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	sess.isDeclaring = true
+	sess.service.declarers.set(sess, accounts)
+	sess.declaredAccounts = make(map[string]bool, len(accounts))
+	for _, a := range accounts {
+		_, sess.declaredAccounts[a.GetName()] = released[a.GetName()]
+		sess.service.pending.verdicts.Add(a.GetName())
+	}
+}

@@ -1,0 +1,414 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/health"
+	"google.golang.org/grpc/status"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/wake"
+	_ "github.com/fairlead/fairlead/proto/compress" // agents compress their inventory
+	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Config holds the dependencies and settings of a Service.
+type Config struct {
+	// BridgeName is the name of this bridge process.
+	BridgeName string
+	// Authenticator authenticates and enrolls agents.
+	Authenticator *identity.AgentAuthenticator
+	// InStreamAuthCertificate returns the certificate with which the bridge authenticates inside the stream when a
+	// proxy terminates TLS. If it is nil, in-stream authentication is disabled.
+	InStreamAuthCertificate func() (*tls.Certificate, error)
+	Accounts                *accounts.Registry
+	// Directory tracks the agents that are connected to this and other bridges.
+	Directory *directory.Directory
+	// Peers connects to other bridges, to relay the streams of their sessions.
+	Peers PeerConnector
+	// IsPolling is true in polling mode, in which Cache stores nothing.
+	IsPolling bool
+	Fences    FenceStore
+	Cache     Cache
+	Router    *operations.Router
+	// DatabaseMarks detects a restored database. It may be nil.
+	DatabaseMarks DatabaseMarks
+	// DynamicAccounts assigns dynamic accounts to agents. It may be nil.
+	DynamicAccounts DynamicAccounts
+	// RejectionTracker records the accounts that agents declared and the bridge rejected. It may be nil.
+	RejectionTracker *rejected.Tracker
+	// CacheCheckInterval is how often the cache is compared with the cluster. It is also how often the bridge looks for
+	// rows that Clouddriver wrote while it polled the cluster itself. The default is 5 minutes.
+	CacheCheckInterval time.Duration
+	// AuditThreshold is the number of accounts above which audits replace those checks. Zero means never.
+	AuditThreshold int
+	// ApplicationCheckInterval is how often the bridge checks whether Clouddriver has changed the application rows, and
+	// whether other rows are lost. The default is 10 seconds.
+	ApplicationCheckInterval time.Duration
+	// ReconnectGracePeriod is how long an account stays reserved for the agent that cached it, after that agent
+	// disconnects. The default is 6 seconds, which is longer than an agent's reconnect delay.
+	//
+	// TakeoverDelay is how long an agent process must be connected before it may take over accounts from other
+	// processes. The default is 10 seconds.
+	ReconnectGracePeriod, TakeoverDelay time.Duration
+	// MaxBodyBytes is the size limit for a resource that an agent sends. The default is 1 MiB.
+	MaxBodyBytes int
+	// MaxSessions and MaxSessionsPerIdentity limit the open sessions. Zero means no limit.
+	MaxSessions, MaxSessionsPerIdentity int
+	// MemoryLimitBytes is the memory limit of the container, which also limits the sessions. Zero means no limit.
+	MemoryLimitBytes int64
+	// HeartbeatInterval and MaxSessionAge apply to every session. Zero selects the default of link.BridgeConfig.
+	HeartbeatInterval, MaxSessionAge time.Duration
+	// AgentMetrics stores the metrics that agents send every MetricsInterval. A zero interval disables agent metrics.
+	AgentMetrics    *agentmetrics.Store
+	MetricsInterval time.Duration
+	Metrics         prometheus.Registerer
+	Log             *slog.Logger
+}
+
+// DynamicAccounts assigns dynamic accounts to agents, and is implemented by dynamic.Service. A session notifies it when
+// the agent declares accounts, when the agent cannot serve an assigned account, when the registry rejects an account,
+// and when the session ends. Those four methods must not block. The methods of the embedded interface may block.
+type DynamicAccounts interface {
+	accounts.DynamicAccounts
+	OnAccountsDeclared(session dynamic.Session, accounts []*linkv1.Account)
+	OnAssignmentFailed(session string, result *linkv1.Assigned)
+	OnAccountRejected(session, account, reason string)
+	OnSessionClosed(session string)
+}
+
+// FenceStore records which process caches each account. It is implemented by store.Store.
+type FenceStore interface {
+	AttachUnlessHeld(ctx context.Context, b store.AttachRequest) (store.AttachResult, error)
+	CompleteRepair(ctx context.Context, fence store.Fence, restore int64) error
+	MarkRowsLost(ctx context.Context, fence store.Fence) (bool, error)
+	MarkAllRowsLost(ctx context.Context) error
+	AccountsWithLostRows(ctx context.Context) (map[string]time.Time, error)
+	ReleaseFences(ctx context.Context, instance string, accounts []string) error
+	ChangedFences(ctx context.Context, changes store.Changes) (map[string]store.Fence, error)
+}
+
+// Service implements fairlead.agent.v1.AgentService.
+type Service struct {
+	agentv1.UnimplementedAgentServiceServer
+
+	cfg Config
+	// routeID is the part of a session secret that identifies this bridge.
+	routeID            string
+	health             *health.Server
+	streamWG           sync.WaitGroup
+	sessionRateLimiter *sessionRateLimiter
+	firstSyncs         *firstSyncGate
+	retries            retryPolicy
+	// unauthenticatedConns tracks the connections that have not authenticated yet.
+	unauthenticatedConns connTracker
+	rejections           *prometheus.CounterVec
+	logLimiter           logLimiter
+	metrics              *sessionMetrics
+	unsupportedAgents    *unsupportedAgents
+	ticker               sessionTicker
+	// wakeAssigner triggers a new assignment of accounts to replicas.
+	wakeAssigner chan struct{}
+	// pending holds the accounts that the periodic loops must visit, and declarers finds their sessions.
+	pending   pendingAccounts
+	declarers declarerIndex
+
+	// auditEvidence holds the signs that another program changes the cache tables.
+	auditEvidence auditEvidence
+	// lossCheckErr is set while the check for lost rows keeps failing.
+	lossCheckErr atomic.Pointer[error]
+	// settingsConflicts is the result of the last checkReplicaSettings.
+	settingsConflicts atomic.Pointer[map[conflictKey]settingsConflict]
+	handovers         recentHandovers
+
+	// openSessionCount is the number of admitted sessions.
+	openSessionCount atomic.Int64
+
+	mu               sync.Mutex
+	sessionsBySecret map[string]*session
+	// sessionsPerIdentity counts the sessions of each identity, by subject. pendingPerIdentity counts the sessions that
+	// are not admitted yet.
+	sessionsPerIdentity, pendingPerIdentity map[string]int
+	// ledger tracks the admitted sessions, which must stay within limits.
+	ledger *capacity.Ledger
+	limits capacity.Limits
+	// peerReports and hasRoomElsewhere describe the other bridges at the last refreshCapacity.
+	peerReports      []capacity.Report
+	hasRoomElsewhere bool
+	waitlist         capacity.Waitlist
+	// capacityProblemSince is when the capacity check started to fail, or zero while it passes.
+	capacityProblemSince time.Time
+	// sessionsByProcess holds the newest session of each agent process, keyed by session.processID.
+	sessionsByProcess map[string]*session
+	// sessionsByInstanceID maps each instance ID to a session of the identity that used the ID first. registerProcess
+	// uses it to detect another identity that uses the same ID.
+	sessionsByInstanceID map[string]*session
+	// cachingSessions maps each account to the session that caches it.
+	cachingSessions map[string]*session
+	// relays is the set of streams that this bridge relays to other bridges. Drain waits for them to end.
+	relays          map[*relayHandle]bool
+	ready, draining bool
+}
+
+// New returns a Service for cfg, with defaults applied.
+func New(cfg Config) *Service {
+	cfg.CacheCheckInterval = cmp.Or(cfg.CacheCheckInterval, 5*time.Minute)
+	cfg.ApplicationCheckInterval = cmp.Or(cfg.ApplicationCheckInterval, 10*time.Second)
+	cfg.ReconnectGracePeriod, cfg.TakeoverDelay = cmp.Or(cfg.ReconnectGracePeriod, 6*time.Second),
+		cmp.Or(cfg.TakeoverDelay,
+			10*time.Second)
+	s := &Service{
+		cfg:                  cfg,
+		routeID:              routeForBridge(cfg.BridgeName),
+		health:               health.NewServer(),
+		relays:               map[*relayHandle]bool{},
+		sessionRateLimiter:   newSessionRateLimiter(),
+		unauthenticatedConns: connTracker{connsByRemoteAddr: map[string]*trackedConn{}},
+		rejections:           newRejectionCounter(cfg.Metrics),
+		logLimiter:           logLimiter{windows: map[string]*logWindow{}},
+		metrics:              newSessionMetrics(cfg.Metrics),
+		unsupportedAgents:    newUnsupportedAgents(),
+		sessionsBySecret:     map[string]*session{},
+		sessionsPerIdentity:  map[string]int{},
+		pendingPerIdentity:   map[string]int{},
+		ledger:               capacity.NewLedger(),
+		waitlist:             capacity.Waitlist{},
+		limits:               capacity.Limits{MemoryBytes: cfg.MemoryLimitBytes, MaxSessions: cfg.MaxSessions},
+		firstSyncs:           newFirstSyncGate(),
+		retries:              newRetryPolicy(),
+		sessionsByProcess:    map[string]*session{},
+		sessionsByInstanceID: map[string]*session{},
+		cachingSessions:      map[string]*session{},
+		wakeAssigner:         make(chan struct{}, 1),
+	}
+	s.ticker.tokenRevision = cfg.Authenticator.TokenRevision
+	s.updateHealth()
+	s.registerLimitMetric(cfg.Metrics)
+	cfg.Accounts.SetRemovalListener(s.RemoveAccount)
+	return s
+}
+
+// Summary describes a session for display.
+type Summary struct {
+	SessionID, RemoteAddr string
+	Agent                 *linkv1.Agent
+	StartedAt             time.Time
+	Accounts              []string
+}
+
+// Sessions returns the sessions that have received a Hello, oldest first.
+func (s *Service) Sessions() []Summary {
+	var list []Summary
+	for _, sess := range s.allSessions() {
+		if i, ok := sess.summary(); ok {
+			list = append(list, i)
+		}
+	}
+	slices.SortFunc(list, func(a, b Summary) int { return a.StartedAt.Compare(b.StartedAt) })
+	return list
+}
+
+// KindStatus returns the cache status of an account on this bridge. synced lists the types whose rows and links match
+// the cluster. pending lists the types that differ or have not been compared.
+func (s *Service) KindStatus(account string) (synced, pending []string) {
+	s.mu.Lock()
+	sess := s.cachingSessions[account]
+	s.mu.Unlock()
+	if sess == nil {
+		return nil, nil
+	}
+	synced, pending = sess.typesBySyncState(account)
+	// Omit the types that cache.policies excludes. If the policy was changed to exclude a type, the session still has
+	// the type's last status, because the agent no longer reports it.
+	return s.cfg.Cache.FilterCachedTypes(account, synced), s.cfg.Cache.FilterCachedTypes(account, pending)
+}
+
+// Drain asks every agent that has a session or a relayed stream on this bridge to reconnect. It waits until they have
+// disconnected, or until ctx ends.
+func (s *Service) Drain(ctx context.Context, reason string) {
+	s.mu.Lock()
+	s.draining = true
+	s.updateHealth()
+	relays := slices.Collect(maps.Keys(s.relays))
+	all := slices.Collect(maps.Values(s.sessionsBySecret))
+	s.mu.Unlock()
+	to := s.listRedirectTargets()
+	for _, sess := range all {
+		sess.drain(to.next(), reason)
+	}
+	for _, r := range relays {
+		wake.Notify(r.drainRequested)
+	}
+	for _, sess := range all {
+		select {
+		case <-sess.done:
+		case <-ctx.Done():
+			sess.cancel()
+		}
+	}
+	for _, r := range relays {
+		select {
+		case <-r.ended:
+		case <-ctx.Done():
+			r.cancel(errShuttingDown)
+		}
+	}
+}
+
+var errShuttingDown = status.Error(codes.Unavailable, "this bridge is shutting down")
+
+// Close waits for the stream goroutines to exit. The gRPC server must be stopped first.
+func (s *Service) Close() { s.streamWG.Wait() }
+
+// Session implements agentv1.AgentServiceServer.
+func (s *Service) Session(stream agentv1.AgentService_SessionServer) error {
+	return runStream(func() (streamLoop, error) { return s.openSession(stream) })
+}
+
+// openSession authenticates an agent and registers its pending session.
+func (s *Service) openSession(stream agentv1.AgentService_SessionServer) (streamLoop, error) {
+	id, err := s.authenticate(stream)
+	if err != nil {
+		s.recordRejection(rejectedSession, remoteAddr(stream.Context()), err)
+		return nil, authErrorToStatus(err)
+	}
+	s.unauthenticatedConns.markAuthenticated(stream.Context())
+
+	id, isShared := s.restrictIdentity(stream.Context(), id)
+	sess, err := newSession(s, stream, id)
+	if err != nil {
+		return nil, status.Error(codes.Internal, err.Error())
+	}
+	sess.isIdentityShared = isShared
+	if err := s.addSession(sess); err != nil {
+		sess.cancel()
+		if errors.Is(err, errBusy) {
+			_ = stream.Send(errBusy.closeFrame()) // The status also has the reason.
+		}
+		return nil, err
+	}
+	return sess.start(), nil
+}
+
+// Each session buffers the agent's changes until the database accepts them. totalWindowBytes is divided evenly among
+// the sessions, but each session gets at least minWindowBytes.
+const (
+	totalWindowBytes = 32 << 20
+	minWindowBytes   = 512 << 10
+)
+
+// windowBytes returns the flow control window of one session: how many bytes of changes its agent may send before the
+// database has accepted them (link.BridgeConfig.Share).
+func (s *Service) windowBytes() int {
+	return max(totalWindowBytes/int(max(s.openSessionCount.Load(), 1)), minWindowBytes)
+}
+
+// Inventory implements agentv1.AgentServiceServer.
+func (s *Service) Inventory(stream agentv1.AgentService_InventoryServer) error {
+	return runStream(func() (streamLoop, error) { return openStream(s, stream, inventoryStream()) })
+}
+
+// Operations implements agentv1.AgentServiceServer.
+func (s *Service) Operations(stream agentv1.AgentService_OperationsServer) error {
+	return runStream(func() (streamLoop, error) { return openStream(s, stream, operationsStream()) })
+}
+
+func (s *Service) rejectStream(ctx context.Context, err error) error {
+	s.recordRejection(rejectedStream, remoteAddr(ctx), err)
+	return err
+}
+
+// registerProcess indexes a session by its agent process, and returns the previous session of that process, if any.
+// idConflict reports whether a session of another identity uses the same instance ID.
+func (s *Service) registerProcess(sess *session) (previous *session, idConflict bool) {
+	instanceID, process := sess.instanceID(), sess.processID()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	previous = s.sessionsByProcess[process]
+	s.sessionsByProcess[process] = sess
+	if previous == sess {
+		previous = nil
+	}
+	first := s.sessionsByInstanceID[instanceID]
+	if first == nil || first.processOwner() == sess.processOwner() {
+		s.sessionsByInstanceID[instanceID] = sess
+		return previous, false
+	}
+	return previous, true
+}
+
+// addSession registers a pending session, unless the bridge is draining or a limit has been reached.
+func (s *Service) addSession(sess *session) error {
+	subject := sess.identity.Subject()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.draining {
+		return errShuttingDown
+	}
+	if limit := s.cfg.MaxSessionsPerIdentity; limit > 0 && s.sessionsPerIdentity[subject] >= limit {
+		const advice = "%s has %d sessions on this bridge, the limit set by %s; stop unused agents or raise %[3]s"
+		reason := fmt.Sprintf(advice, subject, limit, "agents.maximumSessionsPerIdentity")
+		err := status.Error(codes.ResourceExhausted, reason)
+		s.recordRejection(rejectedSession, sess.remoteAddr, err)
+		return err
+	}
+	if s.hasTooManyPending(subject) {
+		return errBusy
+	}
+	s.sessionsBySecret[sess.secret] = sess
+	s.sessionsPerIdentity[subject]++
+	s.pendingPerIdentity[subject]++
+	return nil
+}
+
+func (s *Service) removeSession(sess *session) {
+	instanceID := sess.instanceID()
+	process := sess.processID()
+
+	s.mu.Lock()
+	delete(s.sessionsBySecret, sess.secret)
+	decrement(s.sessionsPerIdentity, sess.identity.Subject())
+	wasAdmitted := s.removeFromLedger(sess)
+	s.updateHealth()
+	if s.sessionsByProcess[process] == sess {
+		delete(s.sessionsByProcess, process)
+	}
+	if s.sessionsByInstanceID[instanceID] == sess {
+		delete(s.sessionsByInstanceID, instanceID)
+	}
+	s.mu.Unlock()
+
+	if wasAdmitted {
+		s.declarers.set(sess, nil)
+		sess.giveUpCaching("")
+	}
+}
+
+func newSecret() string {
+	var b [32]byte
+	_, _ = rand.Read(b[:]) // crypto/rand.Read never fails.
+	return hex.EncodeToString(b[:])
+}

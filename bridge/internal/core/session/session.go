@@ -1,0 +1,318 @@
+package session
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"log/slog"
+	mathrand "math/rand/v2"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/peer"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
+	"github.com/fairlead/fairlead/internal/catslink"
+	"github.com/fairlead/fairlead/internal/wake"
+	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+
+	"github.com/fairlead/fairlead/proto/cats"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// session is the bridge's side of one agent connection.
+type session struct {
+	// isIdentityShared is true if the agents of different clusters share the identity. It never changes.
+	isIdentityShared bool
+
+	service    *Service
+	id         string
+	secret     string
+	identity   identity.Identity
+	remoteAddr string
+	startedAt  time.Time
+	stream     agentv1.AgentService_SessionServer
+	log        *slog.Logger
+
+	ctx    context.Context
+	cancel context.CancelFunc
+	// done is closed when the session stream's loop has returned.
+	done chan struct{}
+
+	// isAdmitted is set once the bridge has admitted the session. Only handleSessionFrame uses it.
+	isAdmitted bool
+	// ledgerEntry is the session's entry in Service.ledger, if it has one. Service.mu guards it.
+	ledgerEntry *capacity.Agent
+
+	// sessionWriter and inventoryWriter send the frames of their streams. The latter is nil until its stream opens.
+	sessionWriter   *wake.Worker
+	inventoryWriter atomic.Pointer[wake.Worker]
+	// actionWorker runs actionRunner.run, and notifierWorker runs notifier.run. Each worker has a goroutine only while
+	// it has work, because there are many sessions and most are idle.
+	actionWorker, notifierWorker *wake.Worker
+	actionRunner                 *actionRunner
+	// acquiredAccounts includes the accounts that Service.cachingSessions maps to this session. Service.mu guards it.
+	acquiredAccounts []string
+
+	mu           sync.Mutex
+	stateMachine *link.Bridge
+	// isTickDue is true if the ticker's next round ticks the session. tickCount counts the session's ticks.
+	isTickDue bool
+	tickCount int
+	// rejection is why the bridge did not admit the session.
+	rejection error
+	// backlogBytes is the session's part of firstSyncGate.backlogBytes.
+	backlogBytes int
+	// deferredAttaches wait for the firstSyncGate, which a session passes only once.
+	deferredAttaches       []link.Action
+	hasPassedFirstSyncGate bool
+	// pendingActions is the action runner's queue, and pendingEvents is the notifier's queue.
+	pendingActions []link.Action
+	pendingEvents  []link.Note
+	// assignFailures queues the agent's reasons for not serving dynamic accounts, until the notifier publishes them.
+	// hangup is set once the state machine has ended the session.
+	assignFailures []*linkv1.Assigned
+	hangup         *link.Hangup
+	// pendingClusterInfo has an entry for each account whose cluster info is being written to the database. The value
+	// is the next version to write, or nil if no newer version has arrived. unsavedClusterInfo holds the accounts whose
+	// last write failed.
+	pendingClusterInfo map[string]*linkv1.Facts
+	unsavedClusterInfo map[string]bool
+	accounts           accountStates
+	// draining is set when the agent is moving to another bridge or stopping. agentStopping is set only when it is
+	// stopping.
+	draining, agentStopping bool
+	agent                   *linkv1.Agent
+	helloHandled            bool
+	// declaredAccounts holds the accounts that the agent has declared. The value is true if the account was released
+	// when the registry last evaluated it. A released account is one that a user has handed back to Clouddriver's
+	// built-in provider, so that agents may not serve it.
+	declaredAccounts map[string]bool
+	// isDeclaring is true until the registry has processed the latest declarations.
+	isDeclaring bool
+	// resyncs holds the running resyncs that Service.Resync has started, by account.
+	resyncs map[string]*resyncRequest
+	// lastRelistID is the ID of the last linkv1.Relist frame.
+	lastRelistID uint64
+	// handoverResults has a channel for each handover check that a caller is waiting for, by ID.
+	handoverResults     map[uint64]chan *linkv1.HandoverCheckResult
+	lastHandoverCheckID uint64
+	// lastMetricsAt is when the agent's metrics were last accepted. metricsDropLogged is set once dropped metrics have
+	// been logged. Only handleSessionFrame uses these fields.
+	lastMetricsAt     time.Time
+	metricsDropLogged bool
+	inventoryOpen     bool
+	operationsOpen    bool
+	// markReceived is set once the agent's database mark was read. sentMark is the last mark that the agent was sent.
+	markReceived bool
+	sentMark     []byte
+	// problems holds the agent's last report, without the accounts that are not loaded. pendingReportResponse is the
+	// response to that report until it is sent.
+	problems              []*linkv1.Problem
+	pendingReportResponse *linkv1.SessionDown
+}
+
+func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identity.Identity) (*session, error) {
+	sess := &session{
+		service:            s,
+		id:                 newSecret()[:12],
+		secret:             newSecret() + routeSeparator + s.routeID,
+		identity:           id,
+		remoteAddr:         remoteAddr(stream.Context()),
+		startedAt:          time.Now(),
+		stream:             stream,
+		done:               make(chan struct{}),
+		accounts:           accountStates{},
+		pendingClusterInfo: map[string]*linkv1.Facts{},
+		unsavedClusterInfo: map[string]bool{},
+		resyncs:            map[string]*resyncRequest{},
+		handoverResults:    map[uint64]chan *linkv1.HandoverCheckResult{},
+	}
+	sess.sessionWriter = newFrameWriter(sess, sess.nextSessionFrame, sess.sendSessionFrame)
+	sess.actionRunner = newActionRunner(sess)
+	sess.actionWorker, sess.notifierWorker = &wake.Worker{ProcessPending: sess.actionRunner.run},
+		&wake.Worker{ProcessPending: (&notifier{session: sess}).run}
+	sess.log = s.cfg.Log.With("session", sess.id)
+	sess.ctx, sess.cancel = context.WithCancel(stream.Context())
+	core, err := link.NewBridge(sess.startedAt, link.BridgeConfig{
+		Bridge:          s.cfg.BridgeName,
+		Session:         sess.id,
+		Secret:          sess.secret,
+		Format:          cats.Format,
+		OldestFormat:    cats.OldestFormat,
+		Rand:            mathrand.New(mathrand.NewPCG(mathrand.Uint64(), mathrand.Uint64())),
+		LinkID:          linkID,
+		CheckInterval:   s.cfg.CacheCheckInterval,
+		AuditInterval:   s.auditInterval,
+		HasListFailures: s.hasListFailures,
+		Overseen:        []string{string(cats.Applications)},
+		MetricsInterval: s.cfg.MetricsInterval,
+		Heartbeat:       s.cfg.HeartbeatInterval,
+		Age:             s.cfg.MaxSessionAge,
+		MaximumBody:     s.cfg.MaxBodyBytes,
+		Share:           s.windowBytes,
+	})
+	sess.stateMachine = core
+	return sess, err
+}
+
+// linkID returns the key of a link within its row group, as defined by package cats.
+func linkID(account string, l *linkv1.Link) string {
+	return catslink.LinkFromProto(l).ID(account)
+}
+
+// start returns the loop that serves the session until it ends, and then cleans up.
+func (sess *session) start() streamLoop {
+	sess.service.ticker.add(sess)
+	loop := newReceiveLoop(sess, sess.stream, sess.handleSessionFrame, sess.finish)
+	return func() error {
+		defer close(sess.done)
+		return loop()
+	}
+}
+
+// finish sends the last frames of a session that has ended, and cleans up. It returns the session stream's status.
+func (sess *session) finish() error {
+	defer sess.service.removeSession(sess)
+	sess.sessionWriter.Notify()
+	isFlushed := sess.stopWriter(sess.sessionWriter)
+
+	sess.service.ticker.remove(sess)
+	sess.actionWorker.Stop()
+	sess.actionRunner.wg.Wait()
+	var rejection error
+	sess.updateStateMachine(func(now time.Time) {
+		sess.stateMachine.Lost(now, "the session stream was closed")
+		rejection = sess.rejection
+	})
+	sess.notifierWorker.Stop()
+	if rejection != nil {
+		return rejection
+	}
+
+	sess.cleanUp()
+	if !isFlushed {
+		return errSessionEnded
+	}
+	return nil
+}
+
+// cleanUp removes the session from the router and the directory. A newer session of the same agent has its own entries
+// and is not affected.
+func (sess *session) cleanUp() {
+	sess.service.cfg.Router.CloseStream(sess.id)
+	if d := sess.service.cfg.DynamicAccounts; d != nil {
+		d.OnSessionClosed(sess.id)
+	}
+	if r := sess.service.cfg.RejectionTracker; r != nil {
+		r.OnSessionClosed(sess.id)
+	}
+	sess.mu.Lock()
+	stopping := sess.agentStopping
+	accounts := sess.accounts.listAccepted()
+	for _, state := range sess.accounts {
+		state.isAccepted = false
+	}
+	sess.mu.Unlock()
+	sess.reportEnd(accounts)
+	sess.service.cfg.Directory.RemoveSession(sess.id)
+	if stopping {
+		sess.service.streamWG.Go(func() { sess.releaseFences(accounts) })
+	}
+	code, reason := sess.closeReason()
+	sess.service.metrics.observeSessionEnd(code, time.Since(sess.startedAt))
+	if f := sess.service.cfg.AgentMetrics; f != nil {
+		f.Drop(sess.id)
+	}
+	if code == linkv1.Close_CODE_PROTOCOL.String() {
+		sess.service.rejections.WithLabelValues(rejectedProtocol).Inc()
+	}
+	sess.log.Info("session ended", "agent", sess.agentName(), "accounts", len(accounts),
+		"age", time.Since(sess.startedAt).Round(time.Second).String(), "code", code, "reason", reason)
+}
+
+// drain asks the agent to reconnect to the given addresses in order of preference, or to its configured address if
+// there are none.
+func (sess *session) drain(to []string, reason string) {
+	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Drain(now, to, reason) })
+}
+
+// agentInfo returns the agent's description from its Hello, or nil before the Hello.
+func (sess *session) agentInfo() *linkv1.Agent {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.agent
+}
+
+func (sess *session) instanceID() string {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.agent.GetInstance()
+}
+
+// processID returns the bridge's ID for the agent process, which combines the self-reported instance ID with the
+// authenticated identity. With the instance ID alone, another agent could impersonate the process and receive its
+// operations.
+func (sess *session) processID() string {
+	subjectHash := sha256.Sum256([]byte(sess.processOwner()))
+	instanceID := sess.instanceID()
+	if !safeInstanceID.MatchString(instanceID) {
+		sum := sha256.Sum256([]byte(instanceID))
+		instanceID = hex.EncodeToString(sum[:16])
+	}
+	return instanceID + "." + hex.EncodeToString(subjectHash[:16])
+}
+
+// safeInstanceID matches instance IDs that are safe to display and short enough to use without hashing.
+var safeInstanceID = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
+
+func (sess *session) agentName() string {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.agent.GetName()
+}
+
+func (sess *session) typesBySyncState(account string) (synced, pending []string) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	complete := map[string]bool{}
+	for group, inSync := range sess.accounts.get(account).rowGroups {
+		t := string(group.Value().Type)
+		before, known := complete[t]
+		complete[t] = inSync && (before || !known)
+	}
+	for t, all := range complete {
+		if all {
+			synced = append(synced, t)
+		} else {
+			pending = append(pending, t)
+		}
+	}
+	slices.Sort(synced)
+	slices.Sort(pending)
+	return synced, pending
+}
+
+func (sess *session) summary() (Summary, bool) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	// Omit an agent that is too old. It is about to be disconnected, and UnsupportedAgents lists it instead.
+	if sess.agent == nil || link.Capability(sess.agent.GetCapability()) < link.Oldest {
+		return Summary{}, false
+	}
+	i := Summary{SessionID: sess.id, RemoteAddr: sess.remoteAddr, Agent: sess.agent, StartedAt: sess.startedAt}
+	i.Accounts = sess.accounts.listAccepted()
+	return i, true
+}
+
+func remoteAddr(ctx context.Context) string {
+	if p, ok := peer.FromContext(ctx); ok {
+		return p.Addr.String()
+	}
+	return ""
+}

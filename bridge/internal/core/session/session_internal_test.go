@@ -1,0 +1,228 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/wake"
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// newUnloadedService returns a service without a database, whose registry has not loaded its accounts.
+func newUnloadedService() *Service {
+	return New(Config{Accounts: accounts.New(accounts.Options{}), Log: slog.New(slog.DiscardHandler)})
+}
+
+// newIdleSession returns a welcomed session without streams. Its workers are stopped, so its queues keep their items.
+func newIdleSession(t *testing.T, s *Service, id identity.Identity) *session {
+	t.Helper()
+	machine, err := link.NewBridge(time.Now(), link.BridgeConfig{Session: "s", Secret: "x", Format: 1,
+		Rand: rand.New(rand.NewPCG(1, 1)), LinkID: linkID})
+	must.NoError(t, err)
+	machine.ReceivedSession(time.Now(), &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
+		Capability: uint32(link.Current), CatsFormat: 1, Agent: &linkv1.Agent{Instance: "i"}}}})
+	machine.NextSession() // This is the Welcome.
+
+	stopped := &wake.Worker{}
+	stopped.Stop()
+	sess := &session{service: s, identity: id, stateMachine: machine, log: s.cfg.Log, isAdmitted: true,
+		accounts: accountStates{}, sessionWriter: stopped, actionWorker: stopped, notifierWorker: stopped}
+	sess.ctx, sess.cancel = context.WithCancel(t.Context())
+	return sess
+}
+
+func TestUnloadedRegistry_IsNotEmpty(t *testing.T) {
+	s := newUnloadedService()
+	if !s.needsAgent("a") || !s.mayBeServed("a") {
+		t.Errorf("needsAgent is %t and mayBeServed is %t, want both", s.needsAgent("a"), s.mayBeServed("a"))
+	}
+
+	team := identity.Identity{Role: identity.RoleTeamManager, Patterns: []string{"a"}}
+	verdicts, err := newActionRunner(newIdleSession(t, s, team)).removeAccounts(t.Context(), []string{"a"})
+	if len(verdicts) > 0 || err == nil {
+		t.Errorf("a team's removal got %v and %v, want only an error", verdicts, err)
+	}
+}
+
+func TestSession_LimitsQueuedEvents(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
+	for range maxPendingEvents + 1 {
+		sess.handleSessionFrame(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{}}})
+		sess.handleInventoryFrame(&linkv1.InventoryUp{Account: "undeclared"})
+	}
+	if len(sess.assignFailures) != maxPendingEvents || len(sess.pendingEvents) != maxPendingEvents {
+		t.Errorf("%d failures and %d events are queued", len(sess.assignFailures), len(sess.pendingEvents))
+	}
+}
+
+func TestSession_SurvivesUnexpectedFrames(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
+	sess.handleSessionFrame(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{}}})
+	if sess.hangup != nil {
+		t.Errorf("metrics that are disabled ended the session: %v", sess.hangup)
+	}
+	if _, err := decompressFrame("", nil, 1); err == nil {
+		t.Error("a compressed frame was accepted on a stream without compression")
+	}
+}
+
+func TestProblemReport_IsLimited(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{Patterns: []string{"*"}})
+	long := &linkv1.Problem{Message: strings.Repeat("x", 2*link.MaxProblemLength)}
+	sess.receiveProblemReport(&linkv1.ProblemReport{
+		Problems: slices.Repeat([]*linkv1.Problem{long}, link.MaxReportedProblems+1)})
+	if got := sess.reportedProblems(); len(got) != link.MaxReportedProblems || got[0].GetMessage() == long.Message {
+		t.Errorf("%d problems were kept, or a message was not truncated", len(got))
+	}
+
+	sess.receiveProblemReport(&linkv1.ProblemReport{Problems: []*linkv1.Problem{{Account: "in\nvalid"},
+		{Account: "in\nvalid", Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED}}})
+	if len(sess.reportedProblems()) > 0 || sess.nextSessionFrame() != nil {
+		t.Error("a problem with an invalid account name was not ignored")
+	}
+}
+
+func TestSession_LimitsPendingSessions(t *testing.T) {
+	s := newUnloadedService()
+	addUntilBusy := func(token string) (added []*session) {
+		for range maxPendingSessions + 1 {
+			sess := &session{service: s, secret: newSecret(), identity: identity.Identity{Name: token}}
+			if errors.Is(s.addSession(sess), errBusy) {
+				break
+			}
+			added = append(added, sess)
+		}
+		return added
+	}
+
+	first, second := addUntilBusy("first"), addUntilBusy("second")
+	if len(first) != maxPendingSessionsPerIdentity || len(first)+len(second) != maxPendingSessions {
+		t.Fatalf("the identities have %d and %d pending sessions", len(first), len(second))
+	}
+	s.removeSession(first[0])
+	if s.tryAdmit(first[0], capacity.Agent{}) {
+		t.Error("a session was admitted after it ended")
+	}
+	if added := addUntilBusy("first"); len(added) != 1 {
+		t.Errorf("%d sessions replaced one that ended", len(added))
+	}
+}
+
+// The bridge reports a repaired account as complete, so no row group may be left to compare.
+func TestRepair_EndsOnlyAfterEveryRowGroupMatches(t *testing.T) {
+	s := newUnloadedService()
+	const applications = string(cats.Applications)
+	for name, c := range map[string]struct {
+		inSync map[string]bool
+		want   bool
+	}{
+		"all match":                     {map[string]bool{applications: true, "pod": true}, true},
+		"the agent's group differs":     {map[string]bool{applications: true, "pod": true, "service": false}, false},
+		"a stored group is not checked": {map[string]bool{applications: true}, false},
+		"applications are not checked":  {map[string]bool{"pod": true}, false},
+	} {
+		sess := newIdleSession(t, s, identity.Identity{})
+		for kind, matches := range c.inSync {
+			sess.setRowGroupInSync("a", &linkv1.Group{Type: kind}, matches)
+		}
+		r := &cacheRepair{confirmations: repairConfirmations, storedGroups: []*linkv1.Group{{Type: "pod"}}}
+		if sess.confirmRepair(time.Now(), "a", r) {
+			t.Errorf("%s: the repair ended before the stored row groups were read", name)
+		}
+		r.hasStoredGroups = true
+		if got := sess.confirmRepair(time.Now(), "a", r); got != c.want {
+			t.Errorf("%s: the repair ended: %t", name, got)
+		}
+	}
+}
+
+// brokenStream is a stream that fails between the header and the content of a message.
+type brokenStream struct {
+	rawStream
+
+	err error
+}
+
+func (s brokenStream) Read(int) (mem.BufferSlice, error) { return nil, s.err }
+
+// A truncated frame must look neither like an empty frame nor like the regular end of the stream.
+func TestReadFrame_RejectsTruncatedFrame(t *testing.T) {
+	for readErr, want := range map[error]codes.Code{
+		io.EOF:              codes.Internal,
+		io.ErrUnexpectedEOF: codes.Internal,
+		status.Error(codes.Canceled, "the agent disconnected"): codes.Canceled,
+	} {
+		err := readFrame(brokenStream{err: readErr}, messageHeader{4: 10}, link.MaxFrameBytes, &linkv1.SessionUp{})
+		if status.Code(err) != want {
+			t.Errorf("%v: got %v, want %s", readErr, err, want)
+		}
+	}
+}
+
+// addIdleSession registers an idle session whose agent has the given capability.
+func addIdleSession(t *testing.T, s *Service, instance string, capability link.Capability) *session {
+	t.Helper()
+	sess := newIdleSession(t, s, identity.Identity{Name: instance})
+	sess.secret = newSecret()
+	sess.agent = &linkv1.Agent{Instance: instance, Capability: uint32(capability)}
+	s.sessionsBySecret[sess.secret] = sess
+	return sess
+}
+
+func TestReevaluateRejectedAccounts_SkipsAcceptedAccounts(t *testing.T) {
+	for _, isAccepted := range []bool{true, false} {
+		s := newUnloadedService()
+		sess := addIdleSession(t, s, "i", link.Current)
+		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.DeclareDone(now, nil, nil) })
+		sess.pendingActions = nil
+		sess.declaredAccounts = map[string]bool{"a": false}
+		sess.accounts.ensure("a").isAccepted = isAccepted
+
+		s.ReevaluateRejectedAccounts()
+		isReevaluated := slices.ContainsFunc(sess.pendingActions, func(action link.Action) bool {
+			_, isDeclare := action.(link.Declare)
+			return isDeclare
+		})
+		if isReevaluated == isAccepted {
+			t.Errorf("accepted %t: got the actions %v", isAccepted, sess.pendingActions)
+		}
+	}
+}
+
+func TestAccessReport_OutlastsClusterInfoWithoutReport(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
+	sess.accounts.ensure("a").isAccepted = true
+
+	sess.rememberAccessReport(&linkv1.Facts{Account: "a", Access: &linkv1.AccessReport{Failure: "forbidden"}})
+	sess.rememberAccessReport(&linkv1.Facts{Account: "a"})
+	if got := sess.latestAccessReport("a"); got.GetFailure() != "forbidden" {
+		t.Errorf("got %v, want the earlier report", got)
+	}
+}
+
+func TestRestoreListFailures_WritesNothingWithoutStoredClusterInfo(t *testing.T) {
+	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
+	sess.accounts.ensure("a").health = &reportedHealth{listFailures: []*linkv1.ListFailure{{Type: "pod"}}}
+
+	sess.restoreListFailures("a")
+	if len(sess.pendingActions) > 0 {
+		t.Errorf("got the actions %v", sess.pendingActions)
+	}
+}

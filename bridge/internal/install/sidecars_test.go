@@ -1,0 +1,62 @@
+package install
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/install/detect"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestApply_FailsUnlessEverySidecarHasStarted(t *testing.T) {
+	const starting = `{"problems": ["no database"], "findings": [{"check": "bridge-started"}]}`
+	for secondBridge, want := range map[string]string{
+		`echo '{"findings": [{"check": "agents"}]}'`: "<nil>",
+		`echo '` + starting + `'`:                    "the bridge in pod second has not started: no database",
+		`echo 'wrong key' >&2; exit 3`:               "wrong key",
+		`echo unknown`:                               "cannot read the status of the bridge in pod second",
+	} {
+		out := run(t, detect.Options{BasePath: releasedBase})
+		fakeCommands(t, map[string]string{
+			"kubectl":  `case "$*" in *"get pods"*) echo first second; esac`,
+			"fairlead": `case "$*" in *"--bridge-pod second"*) ` + secondBridge + `;; *) echo {}; esac`,
+		})
+		a := applier{out.Result, "fairlead", io.Discard}
+		expectContains(t, fmt.Sprint(a.checkSidecars(t.Context())), want)
+		if want != "<nil>" {
+			err := out.Apply(must.Context(t, time.Second), "fairlead", io.Discard)
+			expectContains(t, fmt.Sprint(err), "the installation is incomplete")
+		}
+	}
+}
+
+func TestUpgrade_RemovesProbesOfEarlierSidecars(t *testing.T) {
+	first := run(t, detect.Options{BasePath: releasedBase})
+	editFile(t, first.dir+"/fairlead/clouddriver.yml", "- name: fairlead-bridge\n", `- name: fairlead-bridge
+          readinessProbe: {httpGet: {path: /readyz, port: bridge-health}}
+          livenessProbe: {httpGet: {path: /livez, port: bridge-health}}
+`)
+	upgrade := run(t, first.upgradeOptions())
+	upgrade.expectNoReview()
+	if _, _, bridge := upgrade.deploy(); bridge.ReadinessProbe != nil || bridge.LivenessProbe != nil {
+		t.Error("the sidecar has a probe, which can make Clouddriver's pod unready")
+	}
+}
+
+func TestApply_WarnsIfItMayNotCheckTheSidecars(t *testing.T) {
+	out := run(t, detect.Options{BasePath: releasedBase})
+	fakeCommands(t, map[string]string{
+		"kubectl": `case "$*" in
+*"get pods"*) echo first;;
+*status.allowed*) read -r header; read -r spec; case "$spec" in *exec*) printf false;; *) printf true;; esac;;
+esac`,
+		"fairlead": `echo forbidden >&2; exit 3`,
+	})
+	var log strings.Builder
+	a := applier{out.Result, "fairlead", &log}
+	must.NoError(t, a.waitForSidecars(must.Context(t, 10*time.Second)))
+	expectContains(t, log.String(), "Warning: the bridges were not checked")
+}

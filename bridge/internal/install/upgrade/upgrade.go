@@ -1,0 +1,179 @@
+// Package upgrade checks how an upgrade to this version would affect an installation, without changing anything.
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/core/config"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/proto/cats"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// Check inspects a bridge configuration and its database, and returns the findings. It writes nothing.
+func Check(ctx context.Context, file string, lookupEnv func(string) (string, bool)) ([]doctor.Finding, error) {
+	finding, groups := checkConfig(file, lookupEnv)
+	findings := []doctor.Finding{finding}
+	cfg, err := config.LoadDatabase(file, lookupEnv)
+	if err != nil {
+		return findings, nil //nolint:nilerr // it is the fault that was found
+	}
+	s, err := store.Open(store.Options{
+		DSN:            cfg.Database.DSN,
+		Password:       cfg.Database.Password,
+		MaxConnections: cfg.Database.MaxConnections,
+		Log:            slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		return findings, err
+	}
+	if err := s.CheckConnection(ctx); err != nil {
+		return findings, errors.Join(doctor.AddCertificateFix(err), s.Close())
+	}
+	databaseFindings, err := checkDatabase(ctx, s, groups)
+	if err != nil {
+		err = fmt.Errorf("database %s: %w", s.Address(), err)
+	}
+	return append(findings, databaseFindings...), errors.Join(err, s.Close())
+}
+
+// checkConfig also returns the groups of a valid configuration.
+func checkConfig(file string, lookupEnv func(string) (string, bool)) (doctor.Finding, []groupspec.Spec) {
+	cfg, err := config.Load(file, lookupEnv)
+	if err != nil {
+		return doctor.Finding{
+			Check: "configuration",
+			Level: doctor.Fault,
+			Code:  reasoncode.InvalidConfiguration,
+			Text:  "this version cannot start with the current configuration: " + err.Error(),
+			Fix:   "correct the configuration before you upgrade (see docs/reference/bridge-configuration.md)",
+		}, nil
+	}
+	if len(cfg.Notes) > 0 {
+		return doctor.Finding{
+			Check: "configuration",
+			Level: doctor.Warning,
+			Code:  reasoncode.Outdated,
+			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, ". "),
+		}, cfg.Accounts.Groups.Specs()
+	}
+	return doctor.Finding{
+		Check: "configuration",
+		Level: doctor.OK,
+		Text:  "the configuration is valid for this version",
+	}, cfg.Accounts.Groups.Specs()
+}
+
+func checkDatabase(ctx context.Context, s *store.Store,
+	groups []groupspec.Spec) (findings []doctor.Finding, err error) {
+	pending, newer, err := s.PendingMigrations(ctx)
+	if err != nil {
+		return nil, err
+	}
+	schema := checkSchema(pending, newer)
+	findBlocker, consequence := s.WriteBlocker, "upgraded bridges cannot write their tables"
+	if len(pending) > 0 {
+		findBlocker, consequence = s.MigrationBlocker, "upgraded bridges cannot migrate the database schema"
+	}
+	problem, fix, err := findBlocker(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if problem != "" {
+		schema.Level, schema.Text, schema.Fix = doctor.Fault, consequence+", because "+problem, fix
+		schema.Code = reasoncode.Forbidden
+	}
+	findings = append(findings, schema)
+	bridges, err := s.RunningBridges(ctx)
+	if err != nil {
+		return nil, err
+	}
+	findings = append(findings, doctor.Finding{Check: "bridges", Level: doctor.OK, Text: summarizeVersions("bridge", bridges)})
+	agents, err := s.RunningAgents(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := s.Groups(ctx)
+	if err != nil && !store.IsNoTable(err) {
+		return nil, err
+	}
+	allGroups, _ := parseGroups(groups, stored)
+	tokenFindings, err := checkTokens(ctx, s, allGroups, pending)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(findings, checkAgents(agents), checkAgentSettings(agents),
+		checkGroups(groups, stored, pending), tokenFindings), nil
+}
+
+func checkSchema(pending []string, newer int64) doctor.Finding {
+	f := doctor.Finding{Check: "tables", Level: doctor.OK, Text: "the database schema is up to date"}
+	switch {
+	case newer > 0:
+		f.Level, f.Code = doctor.Warning, reasoncode.Outdated
+		f.Text = fmt.Sprintf(
+			"the database schema (version %d) is newer than this release, but bridges of this release can run on it and ignore the additions", newer)
+	case len(pending) > 0:
+		f.Text = fmt.Sprintf(
+			"the first upgraded bridge will migrate the database schema (%s), and bridges of the previous version keep running during the migration",
+			strings.Join(pending, ", "))
+	}
+	return f
+}
+
+// checkAgents reports the agents that bridges of this version would reject, and summarizes the others.
+func checkAgents(agents []store.RunningProcess) (findings []doctor.Finding) {
+	var supported []store.RunningProcess
+	for _, a := range agents {
+		if link.Capability(a.Capability) >= link.Oldest {
+			supported = append(supported, a)
+			continue
+		}
+		findings = append(findings, doctor.Finding{
+			Check: "agents",
+			Level: doctor.Fault,
+			Code:  reasoncode.Unsupported,
+			Fix:   "upgrade this agent before the bridges",
+			Text: fmt.Sprintf("agent %s (version %s) is too old and would be rejected by upgraded bridges",
+				a.Name, a.Version),
+		})
+	}
+	text := summarizeVersions("agent", supported)
+	if len(supported) > 0 {
+		text += fmt.Sprintf(", supported by this version (cache formats %d to %d)", cats.OldestFormat,
+			cats.Format)
+	}
+	return append(findings, doctor.Finding{Check: "agents", Level: doctor.OK, Text: text})
+}
+
+// summarizeVersions counts processes by version: "3 agents are running: 2 on version 0.1.0, 1 on version 0.2.0".
+func summarizeVersions(noun string, processes []store.RunningProcess) string {
+	count, order := make(map[string]int), []string(nil)
+	for _, r := range processes {
+		if count[r.Version] == 0 {
+			order = append(order, r.Version)
+		}
+		count[r.Version]++
+	}
+	switch {
+	case len(processes) == 0:
+		return "no " + noun + "s are running"
+	case len(processes) == 1:
+		return fmt.Sprintf("1 %s is running version %s", noun, order[0])
+	case len(order) == 1:
+		return fmt.Sprintf("%d %ss are running version %s", len(processes), noun, order[0])
+	}
+	parts := make([]string, len(order))
+	for i, version := range order {
+		parts[i] = fmt.Sprintf("%d on version %s", count[version], version)
+	}
+	return fmt.Sprintf("%d %ss are running: %s", len(processes), noun, strings.Join(parts, ", "))
+}

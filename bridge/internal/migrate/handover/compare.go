@@ -1,0 +1,317 @@
+package handover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/inherit"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/truncate"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+const (
+	// maxListedResources limits the resources that a comparison lists for each result of a dry run.
+	maxListedResources = 10
+	// maxMessageLength limits a message from an agent.
+	maxMessageLength = 500
+
+	retryFix = "fix the cause, and try again"
+)
+
+// CheckFunc sends a check to an agent on any bridge.
+type CheckFunc func(context.Context, store.Agent, *linkv1.HandoverCheck) (*linkv1.HandoverCheckResult, error)
+
+// Candidate is an agent that could take over an account.
+type Candidate struct {
+	Agent store.Agent
+	// Identity is the subject of a waiting agent's identity.
+	Identity string
+	// Assign is the dynamic account that the agent would get. It is nil if the agent has the account's configuration.
+	Assign *linkv1.Assign
+}
+
+// comparer compares one account with its candidates. It reads the current owner only once.
+type comparer struct {
+	name    string
+	owner   Owner
+	records *Records
+	check   CheckFunc
+	// applyPolicy returns a declaration as the registry would store it.
+	applyPolicy func(*linkv1.Account) *linkv1.Account
+	approved    []string
+
+	// account is nil if the owner's settings are unknown.
+	account      *linkv1.Account
+	warnings     []string
+	accountErr   error
+	listDeployed func() ([]*linkv1.DeployedResource, error)
+}
+
+func (p *comparer) readOwner(ctx context.Context) {
+	p.account, p.warnings, p.accountErr = p.owner.Describe(ctx, p.name)
+	p.listDeployed = sync.OnceValues(func() ([]*linkv1.DeployedResource, error) {
+		return p.owner.Deployed(ctx, p.account)
+	})
+}
+
+// compare compares the account with one candidate. isLoaded is false if the agent could not load the account.
+func (p *comparer) compare(ctx context.Context, candidate Candidate) (c *Comparison, isLoaded bool) {
+	c = &Comparison{Agent: candidate.Agent.Name, Placement: candidate.Agent.Placement}
+	c.match = builtin.Match{
+		Identities:       []string{candidate.Identity},
+		BuiltInCluster:   p.account.GetCluster(),
+		DefaultNamespace: p.account.GetDefaultNamespace(),
+	}
+	if !slices.Contains(p.approved, SubjectCluster) {
+		c.match.Cluster = p.account.GetCluster()
+	}
+	if p.accountErr != nil {
+		c.add(SubjectUnchecked, fmt.Sprintf("cannot read %s: %v", p.owner, p.accountErr), retryFix)
+	}
+
+	result, err := p.send(ctx, candidate, &linkv1.HandoverCheck{})
+	if err != nil {
+		c.add(SubjectUnchecked, err.Error(), retryFix)
+		return c, false
+	}
+	declared := p.applyPolicy(result.GetDeclaration())
+	c.match.Cluster = declared.GetCluster()
+	if p.account == nil {
+		return c, true
+	}
+
+	for _, change := range inherit.Changes(p.account, declared) {
+		if p.records.comparesSetting(change.Setting) {
+			c.addSetting(p.owner, change)
+		}
+	}
+	c.Warnings = append(c.Warnings, p.warnings...)
+	c.addGaps(p.owner, p.records, declared)
+	if err := p.compareClusters(ctx, c, candidate, declared); err != nil {
+		c.add(SubjectUnchecked, err.Error(), retryFix)
+	}
+	return c, true
+}
+
+// compareClusters compares the identities of both clusters, and what each owner can do in its cluster.
+func (p *comparer) compareClusters(ctx context.Context, c *Comparison, candidate Candidate,
+	declared *linkv1.Account) error {
+	needsSameCluster := !slices.Contains(p.approved, SubjectCluster)
+	relation := cmp.Or(p.records.clusterRelation(), relateByUID(p.account.GetCluster(), declared.GetCluster()))
+	if relation == otherCluster && needsSameCluster {
+		c.addOtherCluster(p.owner, p.account, declared, candidate.Assign != nil)
+		return nil // An agent in another cluster must not learn the names of the account's resources.
+	}
+
+	deployed, results, err := p.dryRun(ctx, candidate)
+	relation = cmp.Or(relation, relateByResources(deployed, results),
+		relateByIDs(p.account.GetCluster(), declared.GetCluster()))
+	if relation == otherCluster {
+		c.addOtherCluster(p.owner, p.account, declared, candidate.Assign != nil)
+	}
+	if err != nil || p.accountErr != nil {
+		return err
+	}
+	if relation == unknownCluster {
+		c.add(SubjectUnchecked, fmt.Sprintf("cannot confirm that the agent uses the cluster of %s", p.owner),
+			"allow both to get the namespace kube-system")
+	}
+
+	c.addDryRuns(deployed, results)
+	c.addOutdatedRecords(p.records, results)
+	return p.compareAccess(ctx, c, candidate, deployed, results)
+}
+
+// dryRun returns the deployed resources, and the result of deploying each through the candidate.
+func (p *comparer) dryRun(ctx context.Context, candidate Candidate) ([]*linkv1.DeployedResource,
+	[]*linkv1.DryRunResult, error) {
+	if p.accountErr != nil {
+		return nil, nil, nil // compare has reported the error.
+	}
+	deployed, err := p.listDeployed()
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot list the resources of %s: %w", p.owner, err)
+	}
+
+	var results []*linkv1.DryRunResult
+	for part := range slices.Chunk(deployed, link.MaxHandoverResources) {
+		result, err := p.send(ctx, candidate, &linkv1.HandoverCheck{Resources: part})
+		if err != nil {
+			return nil, nil, err
+		}
+		results = append(results, result.GetDryRuns()...)
+	}
+	return deployed, results, nil
+}
+
+// addDryRuns adds the results of the dry runs, except for denied access.
+func (c *Comparison) addDryRuns(deployed []*linkv1.DeployedResource, results []*linkv1.DryRunResult) {
+	var rejected, unknown, pruned []string
+	for i, result := range results {
+		name := deployed[i].GetKind() + " " + path.Join(deployed[i].GetNamespace(), deployed[i].GetName())
+		message := name + ": " + truncate.Message(result.GetMessage(), maxMessageLength)
+		switch result.GetState() {
+		case linkv1.DryRunResult_STATE_PASSED:
+			c.DryRuns++
+		case linkv1.DryRunResult_STATE_NOT_FOUND: // The resource was deleted after it was listed.
+		case linkv1.DryRunResult_STATE_REJECTED:
+			rejected = append(rejected, message)
+		default:
+			if len(result.GetDenied()) == 0 {
+				unknown = append(unknown, message)
+			}
+		}
+		if fields := result.GetDroppedFields(); len(fields) > 0 {
+			pruned = append(pruned, name+": the API server drops "+english.List(fields, maxListedNames))
+		}
+	}
+
+	for _, message := range limitResources(rejected) {
+		c.add(SubjectDryRun, message, "correct the manifest, or let the admission policy accept the agent")
+	}
+	for _, message := range limitResources(unknown) {
+		c.add(SubjectUnchecked, message, retryFix)
+	}
+	for _, message := range limitResources(pruned) {
+		c.warn("%s", message)
+	}
+}
+
+func limitResources(messages []string) []string {
+	if len(messages) <= maxListedResources {
+		return messages
+	}
+	summary := "and " + english.Pluralize(len(messages)-maxListedResources, "more resource")
+	return append(messages[:maxListedResources], summary)
+}
+
+// compareAccess adds the access that the current owner has and the candidate lacks.
+func (p *comparer) compareAccess(ctx context.Context, c *Comparison, candidate Candidate,
+	deployed []*linkv1.DeployedResource, results []*linkv1.DryRunResult) error {
+	required := requiredAccess(p.account, deployed)
+	optional := optionalAccess(p.account)
+	reviews := accessSet{clusterWideRead: true}
+	maps.Copy(reviews, required)
+	maps.Copy(reviews, optional)
+
+	denied, err := p.review(ctx, candidate, reviews)
+	if err != nil {
+		return err
+	}
+	c.AccessReviews = len(reviews)
+	for _, result := range results {
+		proven := withoutUnprovenEscalation(result.GetDenied())
+		required.addMessages(proven)
+		denied.addMessages(proven)
+	}
+	lost, err := p.grantedToOwner(ctx, denied)
+	if err != nil {
+		return err
+	}
+
+	missing := accessSet{}
+	var unused []string
+	for a := range lost {
+		if required[a] {
+			missing[a] = true
+		} else if optional[a] {
+			unused = union(unused, []string{a.resource})
+		}
+	}
+	rules := groupByResource(missing)
+	for _, r := range rules {
+		c.add(SubjectAccess, r.String(), accessFix(candidate))
+		if r.allowsEscalation() {
+			c.warn(`"escalate" and "bind" let the agent grant any access; ` +
+				"limit them with rbac.namespaces, or give the agent the deployed roles' own rules instead")
+		}
+		unused = slices.DeleteFunc(unused, func(resource string) bool { return resource == r.first.resource })
+	}
+	if len(rules) > 0 && candidate.Assign == nil {
+		c.RBACValues = rbacValues(rules, namespacesOf(p.account), denied[clusterWideRead])
+	}
+	if len(unused) > 0 && p.records != nil {
+		c.warn("the agent cannot create %s; check whether pipelines deploy any", strings.Join(unused, ", "))
+	} else if len(unused) > 0 {
+		c.warn("unlike %s, the agent cannot create %s; Spinnaker has none deployed now", p.owner,
+			strings.Join(unused, ", "))
+	}
+	return nil
+}
+
+func accessFix(candidate Candidate) string {
+	if candidate.Assign != nil {
+		return "grant this access to the identity that the agent gets from the kubeconfig"
+	}
+	return `merge these values into the agent's current ones, in Helm or with "fairlead agent join --values"`
+}
+
+// review returns the access that the candidate lacks.
+func (p *comparer) review(ctx context.Context, candidate Candidate, reviews accessSet) (accessSet, error) {
+	denied := accessSet{}
+	for part := range slices.Chunk(reviews.messages(), link.MaxHandoverReviews) {
+		result, err := p.send(ctx, candidate, &linkv1.HandoverCheck{Access: part})
+		if err != nil {
+			return nil, err
+		}
+		denied.addMessages(result.GetDenied())
+	}
+	return denied, nil
+}
+
+// grantedToOwner returns the part of the agent's access whose equivalent the current owner has.
+func (p *comparer) grantedToOwner(ctx context.Context, agentAccess accessSet) (accessSet, error) {
+	reviews := accessSet{}
+	for a := range agentAccess {
+		reviews[a.ownerEquivalent()] = true
+	}
+	denied := accessSet{}
+	for part := range slices.Chunk(reviews.messages(), link.MaxHandoverReviews) {
+		list, err := p.owner.Denied(ctx, p.name, part)
+		if err != nil {
+			return nil, fmt.Errorf("cannot review the access of %s: %w", p.owner, err)
+		}
+		denied.addMessages(list)
+	}
+
+	granted := maps.Clone(agentAccess)
+	maps.DeleteFunc(granted, func(a access, _ bool) bool { return denied[a.ownerEquivalent()] })
+	return granted, nil
+}
+
+// send runs a check, and returns an error unless its result is complete.
+func (p *comparer) send(ctx context.Context, candidate Candidate,
+	check *linkv1.HandoverCheck) (*linkv1.HandoverCheckResult, error) {
+	check.Account = p.name
+	check.Assign = candidate.Assign
+	result, err := p.check(ctx, candidate.Agent, check)
+	if err != nil {
+		return nil, err
+	}
+	if err := validateResult(check, result); err != nil {
+		return nil, fmt.Errorf("cannot check agent %s: %w", candidate.Agent.Name, err)
+	}
+	return result, nil
+}
+
+func validateResult(check *linkv1.HandoverCheck, result *linkv1.HandoverCheckResult) error {
+	if result.GetProblem() != "" {
+		return errors.New(truncate.Message(result.GetProblem(), maxMessageLength))
+	}
+	hasAccount := result.GetDeclaration().GetName() == check.GetAccount()
+	if !hasAccount || len(result.GetDryRuns()) != len(check.GetResources()) {
+		return errors.New("its response is incomplete")
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+package handover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/inherit"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
+	"github.com/fairlead/fairlead/internal/clusterid"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// compareServed compares an agent's account with the built-in account that it replaces. It needs no agent, because a
+// broken agent is the usual reason to return an account. isDefined is false if there is no such built-in account.
+func (s *Service) compareServed(ctx context.Context, declared *linkv1.Account,
+	match *builtin.Match) (c *Comparison, isDefined bool) {
+	owner := s.opts.BuiltIn
+	account, _, err := owner.Describe(ctx, declared.GetName())
+	c = &Comparison{}
+	if errors.Is(err, builtin.ErrNotDefined) {
+		return c, false
+	}
+	if err != nil {
+		c.add(SubjectUnchecked, fmt.Sprintf("cannot read %s: %v", owner, err), retryFix)
+	}
+	if account != nil {
+		c.compareSettings(owner, account, declared)
+	}
+	if relateServed(account, declared, match) == otherCluster {
+		c.addOtherCluster(owner, account, declared, declared.GetDynamic() != 0)
+	}
+	return c, true
+}
+
+// Diagnose compares an agent's account with the built-in account that it replaces. It contacts the built-in account's
+// cluster only until the deadline, and only if no handover has compared the two.
+func (s *Service) Diagnose(ctx context.Context, declared *linkv1.Account, deadline time.Time) (*Comparison, error) {
+	approval, err := s.index.Approval(ctx, declared.GetName())
+	if err != nil {
+		return nil, err
+	}
+	c := &Comparison{}
+	if !approval.Match.IsVerified() {
+		clusterCtx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		c, _ = s.compareServed(clusterCtx, declared, nil)
+	}
+	if settings, err := s.index.Settings(ctx, declared.GetName()); err == nil {
+		if approval.Match != nil {
+			settings.DefaultNamespace = approval.Match.DefaultNamespace
+		}
+		c.compareSettings(s.opts.BuiltIn, settings, declared)
+	}
+	if declared.GetDefaultNamespace() == "" {
+		c.add(SubjectUnchecked, "the agent is too old to report its default namespace", "upgrade the agent")
+	}
+	return c.approve(approval.Approved), nil
+}
+
+// DiagnoseCopy is Diagnose for a dynamic account that has the built-in account's definition and kubeconfig. Only the
+// default namespace can differ, if the kubeconfig has none. Clouddriver need not reach such an account's cluster.
+func (s *Service) DiagnoseCopy(ctx context.Context, declared *linkv1.Account, deadline time.Time) *Comparison {
+	if declared.GetDefaultNamespace() != "default" {
+		return nil
+	}
+	c, err := s.Diagnose(ctx, declared, deadline)
+	if err != nil {
+		return NotCompared(err.Error(), retryFix)
+	}
+	c.Differences = slices.DeleteFunc(c.Differences, func(d Difference) bool {
+		return d.Subject != inherit.DefaultNamespace
+	})
+	for i := range c.Differences {
+		c.Differences[i].Fix = "set the namespace in the kubeconfig's context, or roll back and adopt the account again"
+	}
+	return c
+}
+
+// relateServed compares the clusters of two accounts. The handover may have proved that two different CAs belong to the
+// same cluster, which holds while neither has changed.
+func relateServed(account, declared *linkv1.Account, match *builtin.Match) clusterRelation {
+	if !match.IsVerified() {
+		return relateByIDs(account.GetCluster(), declared.GetCluster())
+	}
+	isUnchanged := clusterid.IsSame(match.BuiltInCluster, account.GetCluster()) &&
+		clusterid.IsSame(match.Cluster, declared.GetCluster())
+	if isUnchanged {
+		return sameCluster
+	}
+	return relateByIDs(account.GetCluster(), declared.GetCluster())
+}
+
+// CheckReturn returns an error with a reason code if pipelines would notice an account's return to the built-in
+// provider. Any other error comes from the database.
+func (s *Service) CheckReturn(ctx context.Context, actor, name string, approved []string) error {
+	declared := s.opts.Registry.Declaration(name)
+	if declared == nil || s.opts.Registry.IsUnlisted(name) {
+		return nil // The return has already started.
+	}
+	approval, err := s.index.Approval(ctx, name)
+	if err != nil {
+		return err
+	}
+	if _, err := s.index.Settings(ctx, name); errors.Is(err, builtin.ErrSettingsUnknown) &&
+		!approval.Match.IsVerified() {
+		return nil // An older plugin must not block the return of an account that moved with it.
+	}
+	c, isDefined := s.compareServed(ctx, declared, approval.Match)
+	if !isDefined {
+		return reasoncode.NotRestorable.Wrap(fmt.Errorf(`the agent keeps account %q, because Clouddriver does not `+
+			`define it; restore the definition, or run "fairlead account remove" to remove the account`, name))
+	}
+
+	// What could not be checked at the handover is no reason to skip the checks now.
+	stored := slices.DeleteFunc(approval.Approved, func(subject string) bool { return subject == SubjectUnchecked })
+	if c.approve(union(stored, approved)).IsBlocked() {
+		return c.Code().Wrap(fmt.Errorf("the agent keeps account %q: %s. Fix that and try again, or add %s",
+			name, c.Problem(), c.ApproveFlag()))
+	}
+	return s.AuditApproved(ctx, actor, name, c)
+}
+
+// CheckRelease is CheckReturn for a release. It covers only accounts that matched at their handover. For an earlier
+// replacement, the release is what restores the account's behavior.
+func (s *Service) CheckRelease(ctx context.Context, actor, name string, approved []string) error {
+	approval, err := s.index.Approval(ctx, name)
+	if err != nil || !approval.Match.IsVerified() {
+		return err
+	}
+	return s.CheckReturn(ctx, actor, name, approved)
+}
+
+// Return returns an account from an agent's configuration to the built-in provider, and waits until Clouddriver
+// confirms that. The agent then waits for another handover. Return can be repeated after an interruption.
+func (s *Service) Return(ctx context.Context, name string) error {
+	if _, _, err := s.opts.Registry.Release(ctx, name); err != nil {
+		return err
+	}
+	// End the approval before the release, or the agent would get the account again.
+	if err := s.index.Revoke(ctx, name); err != nil {
+		return err
+	}
+	if _, err := s.opts.Registry.ResumeAccount(ctx, name); err != nil {
+		return err
+	}
+	_, err := s.index.DeleteClaim(ctx, name)
+	return err
+}
+
+// InheritedSettings returns the settings that a new agent needs to serve an account as it is served now. It returns nil
+// if the agent takes over no built-in account.
+func (s *Service) InheritedSettings(ctx context.Context, name string) (map[string]any, error) {
+	approval, err := s.index.Approval(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if s.IsInAgentConfiguration(name) {
+		if approval.Match == nil {
+			return nil, nil // The account has never inherited anything.
+		}
+		return inherit.Settings(s.opts.Registry.Declaration(name)), nil
+	}
+	if isDefined, err := s.index.IsReplaceable(ctx, name); err != nil || !isDefined {
+		return nil, err
+	}
+
+	account, _, err := s.opts.BuiltIn.Describe(ctx, name)
+	if errors.Is(err, inspect.ErrNoPlugin) {
+		return nil, errClouddriverDown
+	}
+	if account.GetDefaultNamespace() != "" {
+		return inherit.Settings(account), nil // The settings do not depend on a connection to the cluster.
+	}
+	if err == nil || slices.Contains(approval.Approved, SubjectUnchecked) {
+		return inherit.Settings(account), nil
+	}
+	return nil, reasoncode.Unverified.Wrap(fmt.Errorf(`cannot read the settings of built-in account %q: %w. Try again, `+
+		`or, to join without them, run "fairlead account allow-replacement" with --approve unchecked`, name, err))
+}

@@ -1,0 +1,94 @@
+package migration
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
+
+// confirmationTimeout limits one request's wait for Clouddriver. The CLI repeats the request.
+const confirmationTimeout = 15 * time.Second
+
+// findAdoptions returns the IDs of the accounts' waves that moved Clouddriver's own accounts.
+func (s *Service) findAdoptions(ctx context.Context, list []store.WaveAccount) (map[uint64]bool, error) {
+	var ids []uint64
+	for _, a := range list {
+		ids = append(ids, a.WaveID)
+	}
+	ids = slices.Compact(ids) // The list is sorted by wave.
+	waves, _, err := s.opts.Store.MigrationWaves(ctx, ids, len(ids))
+
+	adoptions := map[uint64]bool{}
+	for _, w := range waves {
+		adoptions[w.ID] = slices.Index(w.Patterns, ClouddriverWaveMarker) == 0
+	}
+	return adoptions, err
+}
+
+// forEachAdopted runs a step concurrently for the adopted accounts of a batch that have not failed, and records its
+// failures.
+func (r *rollback) forEachAdopted(batch []int, step func(store.WaveAccount) error) {
+	var steps sync.WaitGroup
+	for _, i := range batch {
+		a := r.accounts[i]
+		if !r.adoptions[a.WaveID] || r.results[i].Reason != "" {
+			continue
+		}
+		steps.Go(func() {
+			if err := step(a); err != nil {
+				code := cmp.Or(reasoncode.FromError(err), reasoncode.Failed)
+				r.results[i] = failedResult(a.Account, code, err.Error())
+			}
+		})
+	}
+	steps.Wait()
+}
+
+// checkReturn returns an error unless the built-in account can take an adopted account back.
+func (s *Service) checkReturn(ctx context.Context, r *rollback, name string) error {
+	// The built-in account cannot reach its cluster while it is sealed.
+	if err := s.opts.RestoreKubeconfig(ctx, r.user.Name, name); err != nil {
+		return reasoncode.NotRestorable.Wrap(err)
+	}
+	return s.opts.Handover.CheckReturn(ctx, r.user.Name, name, r.Approved)
+}
+
+// returnReplaced returns an adopted account that is in an agent's configuration, however it got there.
+func (s *Service) returnReplaced(ctx context.Context, a store.WaveAccount) error {
+	if a.PlannedAction != intentReplace && !s.opts.Handover.IsInAgentConfiguration(a.Account) {
+		return nil
+	}
+	return s.opts.Handover.Return(ctx, a.Account)
+}
+
+// Confirm waits briefly until Clouddriver uses agents for the named accounts of the waves, and sets Unconfirmed where
+// it does not.
+func (s *Service) Confirm(ctx context.Context, waves []WaveStatus, names []string) {
+	ctx, cancel := context.WithTimeout(ctx, confirmationTimeout)
+	defer cancel()
+	index := s.opts.Registry.BuiltIn()
+
+	var waits sync.WaitGroup
+	for _, w := range waves {
+		for i, a := range w.Accounts {
+			if !a.InWave || !slices.Contains(names, a.Account) || !index.IsReported(a.Account) {
+				continue
+			}
+			waits.Go(func() {
+				// With a plugin that cannot confirm, an operator has approved an unchecked move.
+				err := index.WaitForOwner(ctx, a.Account, builtin.OwnerAgent)
+				if err != nil && !errors.Is(err, builtin.ErrCannotConfirm) {
+					w.Accounts[i].Unconfirmed = err.Error()
+				}
+			})
+		}
+	}
+	waits.Wait()
+}
