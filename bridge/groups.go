@@ -51,7 +51,7 @@ func (b *Bridge) newGroups() *group.Groups {
 			Accounts: catalog.New(b.accountRegistry, b.policies.CachePolicy, b.dynamicAccounts),
 			Specs:    b.groupRegistry.Specs,
 			IsBuiltInName: func(name string) bool {
-				return b.accountRegistry.BuiltIn().IsContested(store.ClaimKey{Name: name, IsGroup: true})
+				return b.accountRegistry.BuiltIn().IsContested(store.ReservationKey{Name: name, IsGroup: true})
 			},
 		},
 		Members: member.PoolOptions{

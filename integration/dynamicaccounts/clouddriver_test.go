@@ -403,7 +403,7 @@ func (o *importFixture) testNewPodWithoutBridge(t *testing.T) {
 	must.NoError(t, err)
 	o.checkNewPodOmitsMovedAccounts(ctx, t)
 
-	// After an upgrade from 0.6.0, only the claims exist.
+	// After an upgrade from 0.6.0, only the name reservations exist.
 	_, err = db.ExecContext(ctx, "RENAME TABLE hidden_claim TO fairlead_claim")
 	must.NoError(t, err)
 	_, err = db.ExecContext(ctx, "DROP TABLE cats_v1_fairleadmarkermoved, cats_v1_fairleadmarkermoved_rel")

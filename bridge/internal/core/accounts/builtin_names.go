@@ -41,7 +41,7 @@ func (r *Registry) removeContested(ctx context.Context) error {
 		return err
 	}
 	return forEach(ctx, r.contestedNames(), func(ctx context.Context, name string) error {
-		// Another bridge may have just removed the account and its claim.
+		// Another bridge may have just removed the account and its reservation.
 		rows, err := r.opts.Store.Accounts(ctx, []string{name})
 		d := r.Declaration(name)
 		if err != nil || len(rows) == 0 || rows[0].RemovalInProgress || d == nil {
@@ -57,8 +57,9 @@ func (r *Registry) removeContested(ctx context.Context) error {
 	})
 }
 
-// contestedNames returns the accounts that lack a claim on the name of a built-in account. New accounts, claims and
-// reports all change the list's revision, so only the names that changed after an empty result are checked.
+// contestedNames returns the accounts that lack a reservation of the name of a built-in account. New accounts,
+// reservations and reports all change the list's revision, so only the names that changed after an empty result are
+// checked.
 func (r *Registry) contestedNames() (contested []string) {
 	r.mu.Lock()
 	revision := r.listRevision
@@ -66,7 +67,7 @@ func (r *Registry) contestedNames() (contested []string) {
 	r.mu.Unlock()
 
 	for _, name := range names {
-		if r.builtIn.IsContested(store.ClaimKey{Name: name}) && r.Has(name) {
+		if r.builtIn.IsContested(store.ReservationKey{Name: name}) && r.Has(name) {
 			contested = append(contested, name)
 		}
 	}

@@ -97,7 +97,7 @@ func (r *fakeCache) SweepRetainedRows(context.Context, store.Fence, cache.Retain
 }
 
 func (*fakeCache) StoredCachingAgents(context.Context) (map[string][]string, error) {
-	return map[string][]string{"claimed": nil, "contested": nil, "free": nil}, nil
+	return map[string][]string{"reserved": nil, "contested": nil, "free": nil}, nil
 }
 
 func (r *fakeCache) recordReturnStep(method string) error {

@@ -86,7 +86,7 @@ func (r *Registry) advanceRevisionLocked() {
 	r.changed = make(chan struct{})
 }
 
-// notifyBuiltInChanged wakes watchers after the claims or the built-in accounts have changed.
+// notifyBuiltInChanged wakes watchers after the reservations or the built-in accounts have changed.
 func (r *Registry) notifyBuiltInChanged() {
 	names, isFull := r.builtIn.TakeChangedNames()
 	r.mu.Lock()

@@ -26,7 +26,7 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 		return 0, r.IsReleased(name), nil
 	}
 
-	if err := r.builtIn.RetainClaim(ctx, name); err != nil {
+	if err := r.builtIn.RetainReservation(ctx, name); err != nil {
 		return 0, true, err
 	}
 	if err := r.opts.Store.ReleaseAccount(ctx, name); err != nil {

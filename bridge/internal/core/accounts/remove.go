@@ -84,7 +84,7 @@ func (r *Registry) isInAgentConfiguration(name string) bool {
 func (r *Registry) removeImmediately(ctx context.Context, name string) (deleted int, found bool, err error) {
 	if ret := r.returnOf(name); ret.Phase != "" {
 		if !r.Has(name) { // The account has just returned, so its rows belong to the built-in account.
-			_, err = r.builtIn.DeleteClaim(ctx, name)
+			_, err = r.builtIn.DeleteReservation(ctx, name)
 			return 0, true, err
 		}
 		if _, err := r.opts.Store.DeleteReturn(ctx, ret); err != nil {
@@ -99,7 +99,7 @@ func (r *Registry) removeImmediately(ctx context.Context, name string) (deleted 
 		return 0, found, err
 	}
 	if !found {
-		found, err = r.builtIn.DeleteClaim(ctx, name)
+		found, err = r.builtIn.DeleteReservation(ctx, name)
 		return 0, found, err
 	}
 	r.notifyRemovalListener(name)
@@ -112,7 +112,7 @@ func (r *Registry) removeImmediately(ctx context.Context, name string) (deleted 
 		delete(r.removalsInProgress, name)
 		r.mu.Unlock()
 	}()
-	if _, err := r.builtIn.DeleteClaim(ctx, name); err != nil {
+	if _, err := r.builtIn.DeleteReservation(ctx, name); err != nil {
 		return 0, true, err
 	}
 	if deleted, err = r.opts.Cache.RemoveAccount(ctx, name); err != nil {

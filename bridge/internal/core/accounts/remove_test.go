@@ -47,18 +47,18 @@ func testExpiryKeepsSharedNames(t *testing.T, f *returnFixture) {
 
 func testContestedName(t *testing.T, f *returnFixture) {
 	r := newIdleRegistry(t, f.DB, "b", accounts.Options{GroupNames: func() []string { return nil }})
-	f.replaceBuiltIn(t, r, "claimed")
+	f.replaceBuiltIn(t, r, "reserved")
 	declare(t, r, operatorAgent, "contested", "free")
 	must.NoError(t, r.RemoveContested(t.Context()))
 	_, err := r.BuiltIn().Record(t.Context(), "clouddriver", builtin.Report{Accounts: []builtin.Account{
-		{Name: "claimed", Provider: "kubernetes"}, {Name: "contested", Provider: "kubernetes"}}}, nil)
+		{Name: "reserved", Provider: "kubernetes"}, {Name: "contested", Provider: "kubernetes"}}}, nil)
 	must.NoError(t, err)
 
 	must.NoError(t, r.RemoveContested(t.Context()))
-	expectNames(t, "accounts", accountNames(r), "claimed", "free")
+	expectNames(t, "accounts", accountNames(r), "free", "reserved")
 	agents, err := r.HandoverCachingAgents(t.Context())
 	must.NoError(t, err)
-	expectNames(t, "accounts with rows of two owners", slices.Collect(maps.Keys(agents)), "claimed")
+	expectNames(t, "accounts with rows of two owners", slices.Collect(maps.Keys(agents)), "reserved")
 }
 
 func testRemovalsWithoutReturn(t *testing.T, f *returnFixture) {

@@ -164,7 +164,7 @@ func (r *Registry) confirmSwitch(ctx context.Context, ret store.AccountReturn) e
 	if err != nil {
 		return err
 	}
-	// An older bridge may have removed the account and its claim, which says nothing about the built-in account.
+	// An older bridge may have removed the account and its reservation, which says nothing about the built-in account.
 	if !hasBuiltIn && r.Has(ret.Account) {
 		return r.skipSwitch(ctx, ret)
 	}
@@ -203,7 +203,7 @@ func (r *Registry) drainOperations(ctx context.Context, ret store.AccountReturn)
 		return err
 	}
 	if ret.Cause == store.CauseRelease {
-		if err := r.builtIn.RetainClaim(ctx, ret.Account); err != nil {
+		if err := r.builtIn.RetainReservation(ctx, ret.Account); err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,8 @@ func (p *phaseFixture) prepare(t *testing.T, name string, c phaseCase) store.Acc
 		declare(t, p.registry, operatorAgent, name)
 	}
 	if c.hasBuiltIn {
-		must.NoError(t, p.store.AddClaims(t.Context(), []store.ClaimKey{{Name: name}}, builtin.ReasonMigrated))
+		must.NoError(t, p.store.AddReservations(t.Context(), []store.ReservationKey{{Name: name}},
+			builtin.ReasonMigrated))
 		p.Exec(t, `INSERT INTO accounts VALUES (?, 'kubernetes', '{}', 1)`, name)
 	}
 	_, _, err := p.store.Attach(t.Context(), name, "", 0)

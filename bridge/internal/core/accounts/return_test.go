@@ -44,7 +44,8 @@ func (f *returnFixture) startBridge(t *testing.T, name string) *accounts.Registr
 func (f *returnFixture) replaceBuiltIn(t *testing.T, r *accounts.Registry, name string) {
 	t.Helper()
 	declare(t, r, prefixScope{""}, name)
-	must.NoError(t, f.Open(t).AddClaims(t.Context(), []store.ClaimKey{{Name: name}}, builtin.ReasonMigrated))
+	must.NoError(t, f.Open(t).AddReservations(t.Context(), []store.ReservationKey{{Name: name}},
+		builtin.ReasonMigrated))
 	f.Exec(t, fmt.Sprintf(`INSERT INTO accounts VALUES ('%s', 'kubernetes', '{}', 1)`, name))
 }
 

@@ -112,7 +112,8 @@ func (l *accountList) applyChanges(changes call.AccountChanges, delta *clouddriv
 // putAccount stores an account and adds it to delta, unless the plugin already has the same definition.
 func (l *accountList) putAccount(a call.Account, delta *clouddriverv1.WatchAccountsResponse) error {
 	name := a.Declaration.GetName()
-	isTentative := l.opts.BuiltIn == nil || l.opts.BuiltIn.IsTentative(store.ClaimKey{Name: name, IsGroup: a.IsGroup})
+	isTentative := l.opts.BuiltIn == nil ||
+		l.opts.BuiltIn.IsTentative(store.ReservationKey{Name: name, IsGroup: a.IsGroup})
 	previous := l.entries[name]
 	if previous != nil && previous.isCurrent(a, isTentative) {
 		previous.source = a // Release the messages that the registry has replaced.

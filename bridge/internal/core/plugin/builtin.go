@@ -29,11 +29,11 @@ func (s *Server) ReportBuiltInAccounts(ctx context.Context,
 	if !complete || s.opts.BuiltIn == nil {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("the bridge has not loaded all accounts yet"))
 	}
-	var loaded []store.ClaimKey
+	var loaded []store.ReservationKey
 	names := slices.Sorted(slices.Values(r.Msg.GetLoaded()))
 	for _, a := range all {
 		if _, found := slices.BinarySearch(names, a.Declaration.GetName()); found {
-			loaded = append(loaded, store.ClaimKey{Name: a.Declaration.GetName(), IsGroup: a.IsGroup})
+			loaded = append(loaded, store.ReservationKey{Name: a.Declaration.GetName(), IsGroup: a.IsGroup})
 		}
 	}
 	digest, err := s.opts.BuiltIn.Record(ctx, r.Msg.GetReplica(), s.toBuiltInReport(r.Msg), loaded)

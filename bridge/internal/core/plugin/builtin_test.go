@@ -63,7 +63,7 @@ func TestReportBuiltInAccounts_ProtectsClouddriversOwnNames(t *testing.T) {
 				t.Errorf("%s: got tentative %t, want %t", a.GetName(), a.GetTentative(), want)
 			}
 		}
-		if !index.IsTentative(store.ClaimKey{Name: "unknown"}) {
+		if !index.IsTentative(store.ReservationKey{Name: "unknown"}) {
 			t.Error("a name without an account has a claim")
 		}
 	})

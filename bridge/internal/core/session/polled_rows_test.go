@@ -17,7 +17,8 @@ func TestHandover_DeletesRowsOfLastPollBeforePeriodicCheck(t *testing.T) {
 	d := storetest.Migrated(t)
 	w := startLossBridge(t, d, "b", 0, cache.Options{})
 	fleet := joinAccounts(w, "a", 1)
-	must.NoError(t, w.store.AddClaims(t.Context(), []store.ClaimKey{{Name: account}}, builtin.ReasonMigrated))
+	must.NoError(t, w.store.AddReservations(t.Context(), []store.ReservationKey{{Name: account}},
+		builtin.ReasonMigrated))
 	report := builtin.Report{Accounts: []builtin.Account{{Name: account, Provider: "kubernetes"}}}
 	_, err := w.registry.BuiltIn().Record(t.Context(), "clouddriver", report, nil)
 	must.NoError(t, err)

@@ -77,7 +77,7 @@ func (a *fakeAgent) expectReadmission() {
 	a.w.waitFor("the account is stored again", func() bool {
 		return a.w.db.CountRows(a.t, "fairlead_account", "name = ?", restoredAccount) == 1
 	})
-	if !a.w.registry.BuiltIn().IsTentative(store.ClaimKey{Name: restoredAccount}) {
+	if !a.w.registry.BuiltIn().IsTentative(store.ReservationKey{Name: restoredAccount}) {
 		a.t.Error("cached rows gave the agent a claim on the name")
 	}
 }

@@ -137,7 +137,7 @@ func (s *Store) AdvanceReturn(ctx context.Context, r AccountReturn, next ReturnP
 		}
 		entry.add(AccountChanges, r.Account)
 		entry.add(FenceChanges, r.Account)
-		entry.add(ClaimChanges, r.Account)
+		entry.add(ReservationChanges, r.Account)
 		return removeReturnedAccount(ctx, tx, r)
 	})
 	if err != nil {

@@ -40,7 +40,7 @@ func conditionTables() []conditionTable {
 			`('a', FALSE, 'r', '', ''), ('a', TRUE, 'r', '', ''), ('group', FALSE, 'r', '', ''),
  ('group', TRUE, 'r', '', ''), ('released', FALSE, 'r', '', ''), ('removing', FALSE, 'r', '', ''),
  ('only group', TRUE, 'r', '', '')`,
-			"CASE WHEN is_group THEN 'group claim' ELSE 'claim' END, name"},
+			"CASE WHEN is_group THEN 'group reservation' ELSE 'reservation' END, name"},
 		{"fairlead_group", "name, definition, actor, since", `('group', '{}', '', 1)`, "'group', name"},
 		{"fairlead_release", "account, since", `('released', 1)`, "'release', account"},
 		{"fairlead_return", "account, cause, phase, outcome, since",
@@ -103,7 +103,7 @@ func testWriteConditions(t *testing.T, d *storetest.DB) {
 
 	checkFenceConditions(t, s, expect)
 	checkAccountConditions(t, s, expect)
-	checkClaimConditions(t, s, expect)
+	checkReservationConditions(t, s, expect)
 	checkCacheConditions(t, s, expect)
 	expect(s.SetOperationMode(ctx, "a", ""), "mode a")
 	expect(s.SetOperationMode(ctx, "a", "failover"))
@@ -184,26 +184,27 @@ func checkAccountConditions(t *testing.T, s *store.Store, expect changeExpectati
 	expect(s.DeleteAccount(ctx, "removing"), "account removing")
 }
 
-func checkClaimConditions(t *testing.T, s *store.Store, expect changeExpectation) {
+func checkReservationConditions(t *testing.T, s *store.Store, expect changeExpectation) {
 	ctx := t.Context()
-	account := store.ClaimKey{Name: "a"}
-	expect(s.AddClaims(ctx, []store.ClaimKey{account, {Name: "new"}}, "other"), "claim new")
-	expect(reporting(true)(s.UpdateHandover(ctx, store.Claim{ClaimKey: account, Reason: "r"}, "{}")), "claim a")
-	for _, outdated := range []store.Claim{
-		{ClaimKey: account, Reason: "other"}, {ClaimKey: account, Reason: "r", HandoverJSON: "[]"},
+	account := store.ReservationKey{Name: "a"}
+	expect(s.AddReservations(ctx, []store.ReservationKey{account, {Name: "new"}}, "other"), "reservation new")
+	expect(reporting(true)(s.UpdateHandover(ctx, store.Reservation{ReservationKey: account, Reason: "r"}, "{}")),
+		"reservation a")
+	for _, outdated := range []store.Reservation{
+		{ReservationKey: account, Reason: "other"}, {ReservationKey: account, Reason: "r", HandoverJSON: "[]"},
 	} {
 		expect(reporting(false)(s.UpdateHandover(ctx, outdated, "{}")))
 	}
 
-	for key, want := range map[store.ClaimKey][]string{
+	for key, want := range map[store.ReservationKey][]string{
 		{Name: "a"}:                    nil,
 		{Name: "released"}:             nil,
 		{Name: "group", IsGroup: true}: nil,
-		{Name: "a", IsGroup: true}:     {"group claim a"},
-		{Name: "group"}:                {"claim group"},
-		{Name: "removing"}:             {"claim removing"},
+		{Name: "a", IsGroup: true}:     {"group reservation a"},
+		{Name: "group"}:                {"reservation group"},
+		{Name: "removing"}:             {"reservation removing"},
 	} {
-		expect(reporting(want != nil)(s.DeleteClaim(ctx, key)), want...)
+		expect(reporting(want != nil)(s.DeleteReservation(ctx, key)), want...)
 	}
 }
 
@@ -248,8 +249,8 @@ func testQueryConditions(t *testing.T, d *storetest.DB) {
 	expect(mapKeys(s.AccountsWithLostRows(ctx)), "lost")
 	expect(mapKeys(s.TrackedFences(ctx, []string{"a", "polled"})), "a")
 	expect(listKeys(func(f store.Freeze) string { return f.Pattern })(s.Freezes(ctx)))
-	if claim, err := s.AccountClaim(ctx, "only group"); err != nil || claim.Reason != "" {
-		t.Errorf("got %+v, %v; want no claim of an account", claim, err)
+	if reservation, err := s.AccountReservation(ctx, "only group"); err != nil || reservation.Reason != "" {
+		t.Errorf("got %+v, %v; want no reservation of an account", reservation, err)
 	}
 
 	// No query may return the rows of the accounts "A" and "ab", because the caller deletes what it does not expect.

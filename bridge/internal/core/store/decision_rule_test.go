@@ -17,9 +17,9 @@ import (
 var routineWrites = map[string]string{
 	"the cache repair restores it": `Attach AttachUnlessHeld CompleteRepair DeleteRevisions EnsureTables IndexRows
 		MarkAllRowsLost MarkRowsLost ReleaseFences RetainRows ShareRevisions WriteCache`,
-	"a bridge stores it again from its sessions": `AddClaims DeleteRejections DeleteSessionAccounts PauseForArmory
-		PutAccount PutAgents PutAssignmentResults PutClusterInfo PutRejections RepairAccount ReplaceAgents
-		RestoreTokenKey UpdateDeclaration`,
+	"a bridge stores it again from its sessions": `AddReservations DeleteRejections DeleteSessionAccounts
+		PauseForArmory PutAccount PutAgents PutAssignmentResults PutClusterInfo PutRejections RepairAccount
+		ReplaceAgents RestoreTokenKey UpdateDeclaration`,
 	"it is a heartbeat or a periodic report": `AdvanceMark HeartbeatRollout LastLoss LastRestore MarkTokensUsed
 		PutBuiltInReport PutScanResult RecordBridgeHeartbeat RecordPipelinePause RecordTaskPolls RegisterBridge
 		RenewBuiltInReport RequireTaskPoll SetEncryptionKeyIDs UnregisterBridge`,

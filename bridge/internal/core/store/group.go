@@ -130,7 +130,7 @@ func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 		}
 		_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_group WHERE name = ?`, name)
 		if err == nil {
-			entry.add(ClaimChanges, name)
+			entry.add(ReservationChanges, name)
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_claim WHERE name = ? AND is_group`, name)
 		}
 		if err == nil {

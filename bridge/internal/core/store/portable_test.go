@@ -190,9 +190,10 @@ func testWaveClaims(t *testing.T, d *storetest.DB) {
 	claim(first, "create", second, "store")
 }
 
-// guardedMethods matches the methods for fences, accounts, claims, tokens, freezes, operations and the cache.
+// guardedMethods matches the methods for fences, accounts, reservations, tokens, freezes, operations and the cache.
 var guardedMethods = regexp.MustCompile(`Fence|Attach|Repair|Account|Return|Token|Freeze|Cach|Row|Link|Revision|` +
-	`Claim|Handover|Declaration|ClusterInfo|Operation|PruneChanges|Marker|Orphan|TableDigests|HasTable|ExistingTables`)
+	`Claim|Reservation|Handover|Declaration|ClusterInfo|Operation|` +
+	`PruneChanges|Marker|Orphan|TableDigests|HasTable|ExistingTables`)
 
 // expectReportedFailures fails each statement of run in turn, and each query also after its rows. It expects run to
 // return that error. The last call of run has no fault, and its error is returned.

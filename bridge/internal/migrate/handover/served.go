@@ -148,7 +148,7 @@ func (s *Service) Return(ctx context.Context, name string) error {
 	if _, err := s.opts.Registry.ResumeAccount(ctx, name); err != nil {
 		return err
 	}
-	_, err := s.index.DeleteClaim(ctx, name)
+	_, err := s.index.DeleteReservation(ctx, name)
 	return err
 }
 

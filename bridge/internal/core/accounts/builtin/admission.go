@@ -38,24 +38,24 @@ type Request struct {
 	isTakeover bool
 }
 
-// outlivesAccount reports whether a claim applies to a new account. Any other claim without an account is left over
-// from an interrupted change.
+// outlivesAccount reports whether a reservation applies to a new account. Any other reservation without an account is
+// left over from an interrupted change.
 func outlivesAccount(reason string) bool { return reason == ReasonApproved || reason == ReasonReleased }
 
 // decide returns the reason to reject a request, or "". found lists the built-in accounts that conflict with the name.
-func decide(r Request, found []Account, claim store.Claim) string {
-	isOwner := r.Exists && !r.isTakeover && claim.Reason != ""
+func decide(r Request, found []Account, reservation store.Reservation) string {
+	isOwner := r.Exists && !r.isTakeover && reservation.Reason != ""
 	replaced := slices.DeleteFunc(slices.Clone(found), func(a Account) bool { return !a.isReplaceableBy(r.Name) })
 	command := "fairlead account allow-replacement " + shell.Quote(r.Name)
 	switch {
 	case len(found) == 0 || isOwner:
 	case len(replaced) == 0:
 		return fmt.Sprintf("name: %q is already used by %s; choose another name", r.Name, found[0])
-	case !r.IsMigration && !outlivesAccount(claim.Reason):
+	case !r.IsMigration && !outlivesAccount(reservation.Reason):
 		return fmt.Sprintf(`name: %q is already used by %s; an operator can move it with "fairlead adopt" or "%s"`,
 			r.Name, replaced[0], command)
 	}
-	approval := newApproval(claim)
+	approval := newApproval(reservation)
 	if !isOwner && approval.approvesAnyPermissions() {
 		return ""
 	}
@@ -92,11 +92,11 @@ func (x *Index) checkConflicts(ctx context.Context, r Request, found []Account) 
 			return "", err
 		}
 	}
-	claim, err := x.opts.Store.AccountClaim(ctx, r.Name)
+	reservation, err := x.opts.Store.AccountReservation(ctx, r.Name)
 	if err != nil {
 		return "", err
 	}
-	return decide(r, found, claim), nil
+	return decide(r, found, reservation), nil
 }
 
 // NewRequest returns the request for an account whose stored declaration is current, or nil for a new account.
@@ -109,10 +109,10 @@ func NewRequest(name string, permissions permission.Set, current *linkv1.Account
 }
 
 // Admit returns the reason to reject an agent's declaration, or "". identity is the subject of the agent's identity,
-// and current is the stored declaration, or nil. An account that is being migrated gets its claim here, so that the
-// name changes hands only when an agent serves it.
+// and current is the stored declaration, or nil. An account that is being migrated gets its reservation here, so that
+// the name changes hands only when an agent serves it.
 func (x *Index) Admit(ctx context.Context, identity string, d, current *linkv1.Account) (reason string, err error) {
-	r, key := NewRequest(d.GetName(), permission.FromAccount(d), current), store.ClaimKey{Name: d.GetName()}
+	r, key := NewRequest(d.GetName(), permission.FromAccount(d), current), store.ReservationKey{Name: d.GetName()}
 	r.isTakeover = current.GetDynamic() != 0 && d.GetDynamic() == 0
 	if d.GetDynamic() != 0 {
 		rows, err := x.opts.Store.DynamicAccounts(ctx, []string{r.Name})
@@ -147,14 +147,14 @@ func (x *Index) Admit(ctx context.Context, identity string, d, current *linkv1.A
 	case reason != "" || err != nil:
 		return reason, err
 	case r.IsMigration && (!r.Exists || x.IsTentative(key)):
-		if err := x.opts.Store.AddClaims(ctx, []store.ClaimKey{key}, ReasonMigrated); err != nil {
+		if err := x.opts.Store.AddReservations(ctx, []store.ReservationKey{key}, ReasonMigrated); err != nil {
 			return "", err
 		}
-		return "", x.cacheClaim(ctx, key, ReasonMigrated)
+		return "", x.cacheReservation(ctx, key, ReasonMigrated)
 	case !r.Exists && !x.IsTentative(key):
-		claim, err := x.opts.Store.AccountClaim(ctx, r.Name)
-		if err == nil && !outlivesAccount(claim.Reason) {
-			_, err = x.DeleteClaim(ctx, r.Name)
+		reservation, err := x.opts.Store.AccountReservation(ctx, r.Name)
+		if err == nil && !outlivesAccount(reservation.Reason) {
+			_, err = x.DeleteReservation(ctx, r.Name)
 		}
 		return "", err
 	}

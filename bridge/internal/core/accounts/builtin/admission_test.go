@@ -21,20 +21,20 @@ func TestDecide_LimitsPermissions(t *testing.T) {
 	} {
 		got := decide(Request{Name: "prod", IsMigration: true, Permissions: permission.Parse([]byte(c.replacement))},
 			[]Account{{Name: "prod", Provider: kubernetes, Permissions: permission.Parse([]byte(c.builtIn))}},
-			store.Claim{})
+			store.Reservation{})
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
 }
 
-func TestDecide_IgnoresLeftoverClaims(t *testing.T) {
+func TestDecide_IgnoresLeftoverReservations(t *testing.T) {
 	for reason, want := range map[string]bool{"": false, ReasonFirst: false, ReasonUpgrade: false,
 		ReasonMigrated: false, ReasonApproved: true, ReasonReleased: true} {
 		got := decide(Request{Name: "prod"}, []Account{{Name: "prod", Provider: kubernetes}},
-			store.Claim{Reason: reason})
+			store.Reservation{Reason: reason})
 		if (got == "") != want {
-			t.Errorf("claim %q: got %q, want accepted=%t", reason, got, want)
+			t.Errorf("reservation %q: got %q, want accepted=%t", reason, got, want)
 		}
 	}
 }

@@ -1,12 +1,12 @@
 // Package builtin decides who owns a name that both Fairlead and one of Clouddriver's built-in accounts use.
 //
-// A claim records that a name belongs to an agent account or a group. Without a claim, an account or group is
-// tentative: the plugin loads it only if no built-in account has its name. The plugin therefore protects built-in
-// accounts that the bridge does not know yet.
+// A name reservation records that a name belongs to an agent account or a group. Without a reservation, an account or
+// group is tentative: the plugin loads it only if no built-in account has its name. The plugin therefore protects
+// built-in accounts that the bridge does not know yet.
 //
 // Invariants:
-//   - A claim comes from an operator's approval, an adoption, a migration or an upgrade, or from the plugin's report
-//     that Clouddriver loaded the account while the name was free. An agent cannot request one.
+//   - A reservation comes from an operator's approval, an adoption, a migration or an upgrade, or from the plugin's
+//     report that Clouddriver loaded the account while the name was free. An agent cannot request one.
 //   - A replacement gains no permission that the built-in account lacks, unless a user stated that permission.
 //   - An approved agent gets the name only after package handover has found that it matches the built-in account.
 //   - The reported accounts stay known while Clouddriver is down.
@@ -14,5 +14,5 @@
 //   - A stored report has the values of inherited properties only.
 //   - The rows that an agent cached are no evidence of a built-in account, even after a database restore.
 //
-// The plugin's reports are stored in fairlead_builtin, and the claims in fairlead_claim.
+// The plugin's reports are stored in fairlead_builtin, and the reservations in fairlead_claim.
 package builtin

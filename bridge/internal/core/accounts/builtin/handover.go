@@ -43,26 +43,26 @@ type Match struct {
 	DefaultNamespace string   `json:"defaultNamespace,omitempty"`
 }
 
-// Approval is the claim of an account, with its handover.
+// Approval is the reservation of an account, with its handover.
 type Approval struct {
 	Handover
 
-	claim store.Claim
+	reservation store.Reservation
 }
 
-func newApproval(claim store.Claim) Approval {
-	a := Approval{claim: claim}
-	_ = json.Unmarshal([]byte(claim.HandoverJSON), &a.Handover) // Without valid JSON, nothing was approved.
+func newApproval(reservation store.Reservation) Approval {
+	a := Approval{reservation: reservation}
+	_ = json.Unmarshal([]byte(reservation.HandoverJSON), &a.Handover) // Without valid JSON, nothing was approved.
 	return a
 }
 
 // IsGranted reports whether an operator has allowed the replacement.
-func (a Approval) IsGranted() bool { return a.claim.Reason == ReasonApproved }
+func (a Approval) IsGranted() bool { return a.reservation.Reason == ReasonApproved }
 
 // statedPermissions returns the permissions that the replacement may add to those of the built-in account.
 func (a Approval) statedPermissions() permission.Set {
 	var stated permission.Set
-	_ = json.Unmarshal([]byte(a.claim.PermissionsJSON), &stated) // Without valid JSON, nothing was stated.
+	_ = json.Unmarshal([]byte(a.reservation.PermissionsJSON), &stated) // Without valid JSON, nothing was stated.
 	return stated
 }
 
@@ -80,53 +80,53 @@ func (h Handover) encode() string {
 
 // Approval reads the approval of an account.
 func (x *Index) Approval(ctx context.Context, name string) (Approval, error) {
-	claim, err := x.opts.Store.AccountClaim(ctx, name)
-	return newApproval(claim), err
+	reservation, err := x.opts.Store.AccountReservation(ctx, name)
+	return newApproval(reservation), err
 }
 
 // IsApproved reports whether an operator has allowed a replacement. It does not read the database.
 func (x *Index) IsApproved(name string) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.claims[store.ClaimKey{Name: name}] == ReasonApproved
+	return x.reservations[store.ReservationKey{Name: name}] == ReasonApproved
 }
 
-func (a Approval) grantedClaim() store.Claim {
-	claim := a.claim
-	claim.Reason = ReasonApproved
-	claim.HandoverJSON = a.encode()
-	return claim
+func (a Approval) grantedReservation() store.Reservation {
+	reservation := a.reservation
+	reservation.Reason = ReasonApproved
+	reservation.HandoverJSON = a.encode()
+	return reservation
 }
 
 // Grant allows a replacement, and stores its handover.
 func (x *Index) Grant(ctx context.Context, a Approval) error {
-	claim := a.grantedClaim()
-	if err := x.opts.Store.PutClaim(ctx, claim); err != nil {
+	reservation := a.grantedReservation()
+	if err := x.opts.Store.PutReservation(ctx, reservation); err != nil {
 		return err
 	}
-	return x.cacheClaim(ctx, claim.ClaimKey, claim.Reason)
+	return x.cacheReservation(ctx, reservation.ReservationKey, reservation.Reason)
 }
 
 // UpdateHandover stores the handover of an approval, unless the approval has changed since it was read. It reports
 // whether it stored a change.
 func (x *Index) UpdateHandover(ctx context.Context, a Approval) (bool, error) {
-	if a.encode() == a.claim.HandoverJSON {
+	if a.encode() == a.reservation.HandoverJSON {
 		return false, nil
 	}
-	updated, err := x.opts.Store.UpdateHandover(ctx, a.claim, a.encode())
+	updated, err := x.opts.Store.UpdateHandover(ctx, a.reservation, a.encode())
 	if err != nil || !updated {
 		return false, err
 	}
 	return true, x.Refresh(ctx)
 }
 
-// Revoke ends an approval. The remaining claim applies only while the account exists.
+// Revoke ends an approval. The remaining reservation applies only while the account exists.
 func (x *Index) Revoke(ctx context.Context, name string) error {
-	claim := store.Claim{ClaimKey: store.ClaimKey{Name: name}, Reason: ReasonMigrated}
-	if err := x.opts.Store.PutClaim(ctx, claim); err != nil {
+	reservation := store.Reservation{ReservationKey: store.ReservationKey{Name: name}, Reason: ReasonMigrated}
+	if err := x.opts.Store.PutReservation(ctx, reservation); err != nil {
 		return err
 	}
-	return x.cacheClaim(ctx, claim.ClaimKey, claim.Reason)
+	return x.cacheReservation(ctx, reservation.ReservationKey, reservation.Reason)
 }
 
 // checkHandover returns the reason why a declaration must wait for a handover or has lost to one, or "". A dynamic
@@ -156,14 +156,14 @@ func (x *Index) checkHandover(ctx context.Context, r Request, identity string, d
 	if isDynamic || r.IsMigration {
 		return "", nil
 	}
-	if approval.claim.Reason == ReasonReleased {
+	if approval.reservation.Reason == ReasonReleased {
 		return x.checkResume(ctx, r.Name)
 	}
 	return x.mismatchReason(ctx, approval.Handover, identity, d), nil
 }
 
 // checkResume returns the reason why an agent's configuration cannot resume an account that never had an approval, or
-// "". Such an account returns as it was, so the claim of a dynamic account admits no other agent.
+// "". Such an account returns as it was, so the reservation of a dynamic account admits no other agent.
 func (x *Index) checkResume(ctx context.Context, name string) (string, error) {
 	rows, err := x.opts.Store.DynamicAccounts(ctx, []string{name})
 	if err != nil || len(rows) == 0 {

@@ -22,7 +22,7 @@ const (
 	reportTTL = 3 * time.Minute
 )
 
-// The reasons for a claim. They are stored.
+// The reasons for a reservation. They are stored.
 const (
 	// ReasonFirst means that Clouddriver loaded the account or group before a built-in account had its name.
 	ReasonFirst = "first"
@@ -32,7 +32,7 @@ const (
 	ReasonMigrated = "migrated"
 	// ReasonApproved means that an operator allowed the replacement.
 	ReasonApproved = "approved"
-	// ReasonReleased means that the account had a claim when a user released it, so a user can resume it.
+	// ReasonReleased means that the account had a reservation when a user released it, so a user can resume it.
 	ReasonReleased = "released"
 )
 
@@ -61,22 +61,23 @@ type Options struct {
 	GroupNames func() []string
 	// IsServedByArmory reports whether the Armory Scale Agent serves an account now.
 	IsServedByArmory func(ctx context.Context, name string) (bool, error)
-	// OnChange is called after the built-in accounts or the claims have changed. reconsider is true if the change may
-	// admit an account that was rejected.
+	// OnChange is called after the built-in accounts or the reservations have changed. reconsider is true if the change
+	// may admit an account that was rejected.
 	OnChange func(reconsider bool)
 }
 
-// Index holds the built-in accounts and the claims. It is safe for concurrent use.
+// Index holds the built-in accounts and the reservations. It is safe for concurrent use.
 type Index struct {
 	opts     Options
 	replicas *replicaReader
 	// hasRejected is true if an agent was rejected since the last call of OnChange.
 	hasRejected atomic.Bool
 	// updateLock serializes updates, so that an older result cannot replace a newer one. It is a channel so that
-	// waiting for it can be canceled. It guards claimsCursor and cachedNames.
-	updateLock   chan struct{}
-	claimsCursor store.ChangeCursor
-	// cachedNames has the names that cacheClaim has set since the last refresh, possibly over a newer claim.
+	// waiting for it can be canceled. It guards reservationsCursor and cachedNames.
+	updateLock         chan struct{}
+	reservationsCursor store.ChangeCursor
+	// cachedNames has the names that cacheReservation has set since the last refresh, possibly over a newer
+	// reservation.
 	cachedNames []string
 	// changedNames holds the result of TakeChangedNames.
 	changedNames dirty.Set
@@ -84,31 +85,31 @@ type Index struct {
 	mu            sync.Mutex
 	reportsDigest string
 	reported      map[string][]Account // by folded name
-	claims        map[store.ClaimKey]string
+	reservations  map[store.ReservationKey]string
 }
 
 // New returns an empty index. Load must succeed before accounts are listed or admitted.
 func New(opts Options) *Index {
-	return &Index{opts: opts, updateLock: make(chan struct{}, 1), claims: map[store.ClaimKey]string{},
-		claimsCursor: store.ChangeCursor{Kind: store.ClaimChanges, Digest: opts.Store.ClaimsDigest},
-		replicas:     newReplicaReader(opts.Store.BuiltInReplicas)}
+	return &Index{opts: opts, updateLock: make(chan struct{}, 1), reservations: map[store.ReservationKey]string{},
+		reservationsCursor: store.ChangeCursor{Kind: store.ReservationChanges, Digest: opts.Store.ReservationsDigest},
+		replicas:           newReplicaReader(opts.Store.BuiltInReplicas)}
 }
 
-// Load reads the database. After an upgrade, it also gives the configured groups their claims, which the migration
-// cannot do.
+// Load reads the database. After an upgrade, it also gives the configured groups their reservations, which the
+// migration cannot do.
 func (x *Index) Load(ctx context.Context) error {
-	placeholder := store.ClaimKey{Name: "*", IsGroup: true}
+	placeholder := store.ReservationKey{Name: "*", IsGroup: true}
 	if err := x.Refresh(ctx); err != nil || x.IsTentative(placeholder) {
 		return err
 	}
-	var groups []store.ClaimKey
+	var groups []store.ReservationKey
 	for _, name := range x.opts.GroupNames() {
-		groups = append(groups, store.ClaimKey{Name: name, IsGroup: true})
+		groups = append(groups, store.ReservationKey{Name: name, IsGroup: true})
 	}
-	if err := x.opts.Store.AddClaims(ctx, groups, ReasonUpgrade); err != nil {
+	if err := x.opts.Store.AddReservations(ctx, groups, ReasonUpgrade); err != nil {
 		return err
 	}
-	if _, err := x.opts.Store.DeleteClaim(ctx, placeholder); err != nil {
+	if _, err := x.opts.Store.DeleteReservation(ctx, placeholder); err != nil {
 		return err
 	}
 	return x.Refresh(ctx)
@@ -120,12 +121,12 @@ func (x *Index) Refresh(ctx context.Context) error {
 		return err
 	}
 	return x.update(ctx, func() (changed bool, err error) {
-		x.claimsCursor.Recheck(x.cachedNames)
-		err = x.opts.Store.ApplyChanges(ctx, &x.claimsCursor, func(changes store.Changes) (err error) {
+		x.reservationsCursor.Recheck(x.cachedNames)
+		err = x.opts.Store.ApplyChanges(ctx, &x.reservationsCursor, func(changes store.Changes) (err error) {
 			if changes.All {
-				changed, err = x.reloadAllClaims(ctx)
+				changed, err = x.reloadAllReservations(ctx)
 			} else {
-				changed, err = x.reloadClaims(ctx, changes.Keys)
+				changed, err = x.reloadReservations(ctx, changes.Keys)
 			}
 			return err
 		})
@@ -136,31 +137,31 @@ func (x *Index) Refresh(ctx context.Context) error {
 	})
 }
 
-func (x *Index) reloadAllClaims(ctx context.Context) (mayHaveChanged bool, err error) {
-	claims, err := x.opts.Store.Claims(ctx)
+func (x *Index) reloadAllReservations(ctx context.Context) (mayHaveChanged bool, err error) {
+	reservations, err := x.opts.Store.Reservations(ctx)
 	if err != nil {
 		return false, err
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	mayHaveChanged = len(claims)+len(x.claims) > 0 // A handover can change without its reason.
-	x.claims = claims
+	mayHaveChanged = len(reservations)+len(x.reservations) > 0 // A handover can change without its reason.
+	x.reservations = reservations
 	x.changedNames.Add(allNames)
 	return mayHaveChanged, nil
 }
 
-func (x *Index) reloadClaims(ctx context.Context, names []string) (mayHaveChanged bool, err error) {
-	claims, err := x.opts.Store.ClaimsOf(ctx, names)
+func (x *Index) reloadReservations(ctx context.Context, names []string) (mayHaveChanged bool, err error) {
+	reservations, err := x.opts.Store.ReservationsOf(ctx, names)
 	if err != nil {
 		return false, err
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, name := range names {
-		delete(x.claims, store.ClaimKey{Name: name})
-		delete(x.claims, store.ClaimKey{Name: name, IsGroup: true})
+		delete(x.reservations, store.ReservationKey{Name: name})
+		delete(x.reservations, store.ReservationKey{Name: name, IsGroup: true})
 	}
-	maps.Copy(x.claims, claims)
+	maps.Copy(x.reservations, reservations)
 	x.changedNames.Add(names...)
 	return len(names) > 0, nil
 }
@@ -212,25 +213,26 @@ func (x *Index) update(ctx context.Context, apply func() (changed bool, err erro
 	return err
 }
 
-// cacheClaim applies a stored change without reading all claims. An empty reason deletes the claim.
-func (x *Index) cacheClaim(ctx context.Context, key store.ClaimKey, reason string) error {
+// cacheReservation applies a stored change without reading all reservations. An empty reason deletes the reservation.
+func (x *Index) cacheReservation(ctx context.Context, key store.ReservationKey, reason string) error {
 	return x.update(ctx, func() (bool, error) {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.cachedNames = append(x.cachedNames, key.Name)
-		x.claims[key] = reason
+		x.reservations[key] = reason
 		x.changedNames.Add(key.Name)
 		if reason == "" {
-			delete(x.claims, key)
+			delete(x.reservations, key)
 		}
 		return true, nil
 	})
 }
 
 // Record stores the report of a Clouddriver replica. loaded lists the tentative accounts and groups that the replica
-// has loaded. They get a claim, unless another replica or the account storage has a built-in account with their name.
-// Record returns the digest for Renew.
-func (x *Index) Record(ctx context.Context, replica string, report Report, loaded []store.ClaimKey) (string, error) {
+// has loaded. They get a reservation, unless another replica or the account storage has a built-in account with their
+// name. Record returns the digest for Renew.
+func (x *Index) Record(ctx context.Context, replica string, report Report,
+	loaded []store.ReservationKey) (string, error) {
 	text, err := report.encode()
 	if err != nil {
 		return "", err
@@ -238,7 +240,7 @@ func (x *Index) Record(ctx context.Context, replica string, report Report, loade
 	if err := x.opts.Store.PutBuiltInReport(ctx, replica, text, reportTTL); err != nil {
 		return "", err
 	}
-	return store.BuiltInReportDigest(text), x.reconcileClaims(ctx, loaded)
+	return store.BuiltInReportDigest(text), x.reconcileReservations(ctx, loaded)
 }
 
 // Renew records that a replica's report is still true. It returns false if that report is no longer stored.
@@ -246,12 +248,12 @@ func (x *Index) Renew(ctx context.Context, replica, digest string) (bool, error)
 	return x.opts.Store.RenewBuiltInReport(ctx, replica, digest)
 }
 
-// reconcileClaims claims the loaded names that are free, and deletes the claims of deleted groups.
-func (x *Index) reconcileClaims(ctx context.Context, loaded []store.ClaimKey) error {
+// reconcileReservations reserves the loaded names that are free, and deletes the reservations of deleted groups.
+func (x *Index) reconcileReservations(ctx context.Context, loaded []store.ReservationKey) error {
 	if err := x.Refresh(ctx); err != nil {
 		return err
 	}
-	var free []store.ClaimKey
+	var free []store.ReservationKey
 	for _, key := range loaded {
 		found, err := x.findDefined(ctx, key.Name)
 		if err != nil {
@@ -261,13 +263,13 @@ func (x *Index) reconcileClaims(ctx context.Context, loaded []store.ClaimKey) er
 			free = append(free, key)
 		}
 	}
-	if err := x.opts.Store.AddClaims(ctx, free, ReasonFirst); err != nil {
+	if err := x.opts.Store.AddReservations(ctx, free, ReasonFirst); err != nil {
 		return err
 	}
 	groups := x.opts.GroupNames()
-	for key := range x.copyClaims() {
+	for key := range x.copyReservations() {
 		if key.IsGroup && key.Name != "*" && !slices.Contains(groups, key.Name) {
-			if _, err := x.opts.Store.DeleteClaim(ctx, key); err != nil {
+			if _, err := x.opts.Store.DeleteReservation(ctx, key); err != nil {
 				return err
 			}
 		}
@@ -275,15 +277,15 @@ func (x *Index) reconcileClaims(ctx context.Context, loaded []store.ClaimKey) er
 	return x.Refresh(ctx)
 }
 
-// IsTentative reports whether an account or group has no claim.
-func (x *Index) IsTentative(key store.ClaimKey) bool {
+// IsTentative reports whether an account or group has no reservation.
+func (x *Index) IsTentative(key store.ReservationKey) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.claims[key] == ""
+	return x.reservations[key] == ""
 }
 
-// IsContested reports whether an account or group has no claim, and a plugin has reported its name.
-func (x *Index) IsContested(key store.ClaimKey) bool {
+// IsContested reports whether an account or group has no reservation, and a plugin has reported its name.
+func (x *Index) IsContested(key store.ReservationKey) bool {
 	return x.IsTentative(key) && len(x.findReported(key.Name)) > 0
 }
 
@@ -291,15 +293,15 @@ func (x *Index) IsContested(key store.ClaimKey) bool {
 // not read the database.
 func (x *Index) MayReplace(name string) bool {
 	x.mu.Lock()
-	reason := x.claims[store.ClaimKey{Name: name}]
+	reason := x.reservations[store.ReservationKey{Name: name}]
 	x.mu.Unlock()
 	return reason != "" && reason != ReasonFirst || len(x.findReported(name)) > 0
 }
 
-func (x *Index) copyClaims() map[store.ClaimKey]string {
+func (x *Index) copyReservations() map[store.ReservationKey]string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return maps.Clone(x.claims)
+	return maps.Clone(x.reservations)
 }
 
 // IsReported reports whether a Clouddriver has reported a built-in account whose name conflicts with name.

@@ -30,22 +30,22 @@ func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
 	if err != nil {
 		return "", err
 	}
-	if current != nil && approval.claim.Reason == "" {
-		// A claim would give the name to the stored declaration without a comparison.
+	if current != nil && approval.reservation.Reason == "" {
+		// A reservation would give the name to the stored declaration without a comparison.
 		return fmt.Sprintf("an agent declared %q before Clouddriver reported the built-in account; check that "+
 			"Clouddriver is running, and try again in a few seconds", name), nil
 	}
 
-	stored := approval.claim
+	stored := approval.reservation
 	approval.extend(stated, subjects)
 	r := Request{Name: name}
-	if current != nil { // The claim applies to the stored declaration immediately.
+	if current != nil { // The reservation applies to the stored declaration immediately.
 		r.Permissions = permission.FromAccount(current)
 	}
-	if reason := decide(r, found, approval.grantedClaim()); reason != "" {
+	if reason := decide(r, found, approval.grantedReservation()); reason != "" {
 		return reason, nil
 	}
-	if approval.grantedClaim() == stored {
+	if approval.grantedReservation() == stored {
 		return "", nil // A write could undo the result of a concurrent comparison.
 	}
 	return "", x.Grant(ctx, approval)
@@ -55,7 +55,7 @@ func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
 func (a *Approval) extend(stated permission.Set, subjects []string) {
 	if isStated(stated) || len(subjects) == 0 {
 		text, _ := json.Marshal(stated) // A set consists of strings.
-		a.claim.PermissionsJSON = string(text)
+		a.reservation.PermissionsJSON = string(text)
 		a.Approved = slices.DeleteFunc(a.Approved, func(subject string) bool { return subject == inherit.Permissions })
 	}
 	if isStated(stated) {
@@ -88,28 +88,29 @@ func notReplaceableReason(name string, found []Account) string {
 		shell.Quote(found[0].Name))
 }
 
-// RetainClaim keeps the claim of an account that is being released, so that a user can resume the account. An approved
-// replacement must then match again.
-func (x *Index) RetainClaim(ctx context.Context, name string) error {
+// RetainReservation keeps the reservation of an account that is being released, so that a user can resume the account.
+// An approved replacement must then match again.
+func (x *Index) RetainReservation(ctx context.Context, name string) error {
 	approval, err := x.Approval(ctx, name)
-	if err != nil || approval.claim.Reason == "" {
+	if err != nil || approval.reservation.Reason == "" {
 		return err
 	}
 	if approval.IsGranted() {
 		approval.Match = nil
 		return x.Grant(ctx, approval)
 	}
-	approval.claim.Reason = ReasonReleased
-	return x.opts.Store.PutClaim(ctx, approval.claim)
+	approval.reservation.Reason = ReasonReleased
+	return x.opts.Store.PutReservation(ctx, approval.reservation)
 }
 
-// DeleteClaim deletes the claim of a removed account, or an unused approval. It reports whether there was one.
-func (x *Index) DeleteClaim(ctx context.Context, name string) (bool, error) {
-	key := store.ClaimKey{Name: name}
-	if deleted, err := x.opts.Store.DeleteClaim(ctx, key); err != nil || !deleted {
+// DeleteReservation deletes the reservation of a removed account, or an unused approval. It reports whether there was
+// one.
+func (x *Index) DeleteReservation(ctx context.Context, name string) (bool, error) {
+	key := store.ReservationKey{Name: name}
+	if deleted, err := x.opts.Store.DeleteReservation(ctx, key); err != nil || !deleted {
 		return false, err
 	}
-	return true, x.cacheClaim(ctx, key, "")
+	return true, x.cacheReservation(ctx, key, "")
 }
 
 // IsReplacement reports whether removing an account would give its name to a built-in account.
@@ -117,21 +118,21 @@ func (x *Index) IsReplacement(ctx context.Context, name string) (bool, error) {
 	if isReplaceable, err := x.IsReplaceable(ctx, name); err != nil || !isReplaceable {
 		return false, err
 	}
-	claim, err := x.opts.Store.AccountClaim(ctx, name)
-	return claim.Reason != "", err
+	reservation, err := x.opts.Store.AccountReservation(ctx, name)
+	return reservation.Reason != "", err
 }
 
 // ReplacingGroups returns the groups that own the name of a built-in account. Clouddriver must not serve such a name
 // while the group is hidden, for example because it has no members.
 func (x *Index) ReplacingGroups() []string {
 	return slices.DeleteFunc(x.opts.GroupNames(), func(name string) bool {
-		return x.IsTentative(store.ClaimKey{Name: name, IsGroup: true}) || len(x.findReported(name)) == 0
+		return x.IsTentative(store.ReservationKey{Name: name, IsGroup: true}) || len(x.findReported(name)) == 0
 	})
 }
 
-// Replacement is a claim on the name of a built-in account.
+// Replacement is a reservation of the name of a built-in account.
 type Replacement struct {
-	store.ClaimKey
+	store.ReservationKey
 
 	Reason string
 	// IsAmbiguous is true if the built-in account has another provider or another spelling, and so is not replaced.
@@ -142,17 +143,17 @@ type Replacement struct {
 	IsWider bool
 }
 
-// Replacements lists the claims on reported names, sorted by name. declarationOf returns nil for an unknown account.
-// known is false if no plugin has reported.
+// Replacements lists the reservations of reported names, sorted by name. declarationOf returns nil for an unknown
+// account. known is false if no plugin has reported.
 func (x *Index) Replacements(ctx context.Context, declarationOf func(string) *linkv1.Account) (list []Replacement,
 	known bool, err error) {
 	if known, err = x.refreshReports(ctx); err != nil {
 		return nil, false, err
 	}
 	groups := x.opts.GroupNames()
-	for key, reason := range x.copyClaims() {
+	for key, reason := range x.copyReservations() {
 		found, d := x.findReported(key.Name), declarationOf(key.Name)
-		r := Replacement{ClaimKey: key, Reason: reason, IsUnused: d == nil}
+		r := Replacement{ReservationKey: key, Reason: reason, IsUnused: d == nil}
 		if key.IsGroup {
 			d, r.IsUnused = nil, !slices.Contains(groups, key.Name)
 		}

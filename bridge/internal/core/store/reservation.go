@@ -9,18 +9,21 @@ import (
 	"strings"
 )
 
-// ClaimChanges has the names of rows in fairlead_claim. A name stands for the claims of its account and its group.
-const ClaimChanges ChangeKind = "claim"
+// The table fairlead_claim and the change kind "claim" keep the earlier word for a name reservation.
 
-// ClaimKey identifies the account or group that has a claim.
-type ClaimKey struct {
+// ReservationChanges has the names of rows in fairlead_claim. A name stands for the reservations of its account and its
+// group.
+const ReservationChanges ChangeKind = "claim"
+
+// ReservationKey identifies the account or group that has a reservation.
+type ReservationKey struct {
 	Name    string
 	IsGroup bool
 }
 
-// Claim is a row of fairlead_claim: a name that belongs to Fairlead even if a built-in account has it.
-type Claim struct {
-	ClaimKey
+// Reservation is a row of fairlead_claim: a name that belongs to Fairlead even if a built-in account has it.
+type Reservation struct {
+	ReservationKey
 
 	Reason string
 	// PermissionsJSON is empty unless an operator stated permissions.
@@ -29,8 +32,8 @@ type Claim struct {
 	HandoverJSON string
 }
 
-// ClaimsDigest returns a checksum that changes whenever the result of Claims changes. It scans the table.
-func (s *Store) ClaimsDigest(ctx context.Context) (digest string, err error) {
+// ReservationsDigest returns a checksum that changes whenever the result of Reservations changes. It scans the table.
+func (s *Store) ReservationsDigest(ctx context.Context) (digest string, err error) {
 	if err := s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*),
  SUM(CRC32(CONCAT_WS(' ', name, is_group, reason, permissions, handover)))) FROM fairlead_claim`).
 		Scan(&digest); err != nil {
@@ -39,29 +42,30 @@ func (s *Store) ClaimsDigest(ctx context.Context) (digest string, err error) {
 	return digest, nil
 }
 
-// Claims returns the reason of every claim.
-func (s *Store) Claims(ctx context.Context) (map[ClaimKey]string, error) {
-	claims := map[ClaimKey]string{}
-	return claims, s.readClaims(ctx, claims, "", nil)
+// Reservations returns the reason of every reservation.
+func (s *Store) Reservations(ctx context.Context) (map[ReservationKey]string, error) {
+	reservations := map[ReservationKey]string{}
+	return reservations, s.readReservations(ctx, reservations, "", nil)
 }
 
-// ClaimsOf is like Claims, but reads only the given names. It uses the primary key.
-func (s *Store) ClaimsOf(ctx context.Context, names []string) (map[ClaimKey]string, error) {
-	claims := map[ClaimKey]string{}
+// ReservationsOf is like Reservations, but reads only the given names. It uses the primary key.
+func (s *Store) ReservationsOf(ctx context.Context, names []string) (map[ReservationKey]string, error) {
+	reservations := map[ReservationKey]string{}
 	for part := range slices.Chunk(names, maxStatementRows) {
 		condition := ` WHERE name IN (` + strings.Repeat(",?", len(part))[1:] + `)`
-		if err := s.readClaims(ctx, claims, condition, toArgs(part)); err != nil {
+		if err := s.readReservations(ctx, reservations, condition, toArgs(part)); err != nil {
 			return nil, err
 		}
 	}
-	return claims, nil
+	return reservations, nil
 }
 
-func (s *Store) readClaims(ctx context.Context, into map[ClaimKey]string, condition string, args []any) error {
+func (s *Store) readReservations(ctx context.Context, into map[ReservationKey]string, condition string,
+	args []any) error {
 	err := s.eachRow(ctx, `SELECT name, is_group, reason FROM fairlead_claim`+condition, args, func(rows *sql.Rows) error {
-		var c Claim
+		var c Reservation
 		err := rows.Scan(&c.Name, &c.IsGroup, &c.Reason)
-		into[c.ClaimKey] = c.Reason
+		into[c.ReservationKey] = c.Reason
 		return err
 	})
 	if err != nil {
@@ -70,9 +74,10 @@ func (s *Store) readClaims(ctx context.Context, into map[ClaimKey]string, condit
 	return nil
 }
 
-// AccountClaim returns the claim of an account. Its reason is empty if there is none. It uses the primary key.
-func (s *Store) AccountClaim(ctx context.Context, name string) (Claim, error) {
-	c := Claim{ClaimKey: ClaimKey{Name: name}}
+// AccountReservation returns the reservation of an account. Its reason is empty if there is none. It uses the primary
+// key.
+func (s *Store) AccountReservation(ctx context.Context, name string) (Reservation, error) {
+	c := Reservation{ReservationKey: ReservationKey{Name: name}}
 	err := s.db.QueryRowContext(ctx, `SELECT reason, permissions, COALESCE(handover, '') FROM fairlead_claim
  WHERE name = ? AND NOT is_group`, name).Scan(&c.Reason, &c.PermissionsJSON, &c.HandoverJSON)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
@@ -81,8 +86,8 @@ func (s *Store) AccountClaim(ctx context.Context, name string) (Claim, error) {
 	return c, nil
 }
 
-// AddClaims stores the claims that do not exist yet.
-func (s *Store) AddClaims(ctx context.Context, keys []ClaimKey, reason string) error {
+// AddReservations stores the reservations that do not exist yet.
+func (s *Store) AddReservations(ctx context.Context, keys []ReservationKey, reason string) error {
 	for part := range slices.Chunk(keys, maxStatementRows) {
 		var args []any
 		var names []string
@@ -90,7 +95,7 @@ func (s *Store) AddClaims(ctx context.Context, keys []ClaimKey, reason string) e
 			names = append(names, key.Name)
 			args = append(args, key.Name, key.IsGroup, reason)
 		}
-		if _, err := s.execLogged(ctx, ClaimChanges, names,
+		if _, err := s.execLogged(ctx, ReservationChanges, names,
 			`INSERT INTO fairlead_claim (name, is_group, reason, permissions) VALUES `+
 				strings.Repeat(`, (?, ?, ?, '')`, len(part))[2:]+` ON DUPLICATE KEY UPDATE reason = reason`,
 			args...); err != nil {
@@ -100,9 +105,9 @@ func (s *Store) AddClaims(ctx context.Context, keys []ClaimKey, reason string) e
 	return nil
 }
 
-// PutClaim creates or replaces a claim.
-func (s *Store) PutClaim(ctx context.Context, c Claim) error {
-	if _, err := s.execLoggedDecision(ctx, ClaimChanges, []string{c.Name},
+// PutReservation creates or replaces a reservation.
+func (s *Store) PutReservation(ctx context.Context, c Reservation) error {
+	if _, err := s.execLoggedDecision(ctx, ReservationChanges, []string{c.Name},
 		`INSERT INTO fairlead_claim (name, is_group, reason, permissions, handover)
  VALUES (?, ?, ?, ?, ?)
  ON DUPLICATE KEY UPDATE reason = VALUES(reason), permissions = VALUES(permissions), handover = VALUES(handover)`,
@@ -112,10 +117,10 @@ func (s *Store) PutClaim(ctx context.Context, c Claim) error {
 	return nil
 }
 
-// UpdateHandover replaces the handover of an account's claim if the claim is unchanged, and reports whether it did. It
-// uses the primary key.
-func (s *Store) UpdateHandover(ctx context.Context, c Claim, handoverJSON string) (bool, error) {
-	n, err := s.execLogged(ctx, ClaimChanges, []string{c.Name}, `UPDATE fairlead_claim SET handover = ?
+// UpdateHandover replaces the handover of an account's reservation if the reservation is unchanged, and reports whether
+// it did. It uses the primary key.
+func (s *Store) UpdateHandover(ctx context.Context, c Reservation, handoverJSON string) (bool, error) {
+	n, err := s.execLogged(ctx, ReservationChanges, []string{c.Name}, `UPDATE fairlead_claim SET handover = ?
  WHERE name = ? AND NOT is_group AND reason = ? AND COALESCE(handover, '') = ?`,
 		handoverJSON, c.Name, c.Reason, c.HandoverJSON)
 	if err != nil {
@@ -124,15 +129,15 @@ func (s *Store) UpdateHandover(ctx context.Context, c Claim, handoverJSON string
 	return n > 0, nil
 }
 
-// DeleteClaim deletes a claim unless its account or group is stored, and reports whether it did. A released account
-// counts as stored. The statement uses the primary keys.
-func (s *Store) DeleteClaim(ctx context.Context, key ClaimKey) (bool, error) {
+// DeleteReservation deletes a reservation unless its account or group is stored, and reports whether it did. A released
+// account counts as stored. The statement uses the primary keys.
+func (s *Store) DeleteReservation(ctx context.Context, key ReservationKey) (bool, error) {
 	owner, args := `SELECT 1 FROM fairlead_group WHERE name = ?`, []any{key.Name, key.IsGroup, key.Name}
 	if !key.IsGroup {
 		owner, args = `SELECT 1 FROM fairlead_account WHERE name = ? AND NOT removing
  UNION ALL SELECT 1 FROM fairlead_release WHERE account = ?`, append(args, key.Name)
 	}
-	n, err := s.execLoggedDecision(ctx, ClaimChanges, []string{key.Name},
+	n, err := s.execLoggedDecision(ctx, ReservationChanges, []string{key.Name},
 		`DELETE FROM fairlead_claim WHERE name = ? AND is_group = ? AND NOT EXISTS (`+owner+`)`, args...)
 	if err != nil {
 		return false, fmt.Errorf("cannot free name %q: %w", key.Name, err)
