@@ -13,7 +13,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file implements Policy.ReplaceAfter. The agents of such accounts share a token, and an agent can claim any
+// This file implements Policy.ReplaceAfter. The agents of such accounts share a token, and an agent can report any
 // cluster. Only its key proves which agent it is, so the account is bound to that key. Another key gets the account
 // only after a long disconnection, which is how a rebuilt cluster returns.
 
@@ -40,20 +40,20 @@ func decodeAgentBinding(declaration string) (agentBinding, error) {
 	return row.Binding, err
 }
 
-// claim is a declaration with the key of the agent that sent it.
-type claim struct {
+// keyedDeclaration is a declaration with the key of the agent that sent it.
+type keyedDeclaration struct {
 	declaration *linkv1.Account
 	key         identity.AgentKey
 	// hasDefinition is the result of Registry.hasDefinition.
 	hasDefinition bool
 }
 
-func (c claim) name() string    { return c.declaration.GetName() }
-func (c claim) isDynamic() bool { return c.declaration.GetDynamic() != 0 }
+func (c keyedDeclaration) name() string    { return c.declaration.GetName() }
+func (c keyedDeclaration) isDynamic() bool { return c.declaration.GetDynamic() != 0 }
 
-// hasDefinition reports whether a claim for a name under replaceAfter competes with a dynamic account. That account is
-// in the registry only after an agent has served it.
-func (r *Registry) hasDefinition(dynamicAccounts DynamicAccounts, c claim) (bool, error) {
+// hasDefinition reports whether a declaration of a name under replaceAfter competes with a dynamic account. That
+// account is in the registry only after an agent has served it.
+func (r *Registry) hasDefinition(dynamicAccounts DynamicAccounts, c keyedDeclaration) (bool, error) {
 	if c.isDynamic() || r.policyFor(c.name()).ReplaceAfter == 0 {
 		return false, nil
 	}
@@ -62,7 +62,7 @@ func (r *Registry) hasDefinition(dynamicAccounts DynamicAccounts, c claim) (bool
 }
 
 // checkAgentKey returns the reason to reject an agent that cannot be distinguished from others, or "".
-func (r *Registry) checkAgentKey(c claim) string {
+func (r *Registry) checkAgentKey(c keyedDeclaration) string {
 	if c.key.ID != "" || c.isDynamic() || r.policyFor(c.name()).ReplaceAfter == 0 {
 		return ""
 	}
@@ -70,8 +70,8 @@ func (r *Registry) checkAgentKey(c claim) string {
 		"presented only its token; set clouddriver.tls.pin and clouddriver.auth.certificateSecret", c.name())
 }
 
-// matchesAgent reports whether the agent binding of an existing account admits a claim.
-func (r *Registry) matchesAgent(existing *accountEntry, c claim) bool {
+// matchesAgent reports whether the agent binding of an existing account admits a declaration.
+func (r *Registry) matchesAgent(existing *accountEntry, c keyedDeclaration) bool {
 	if r.policyFor(c.name()).ReplaceAfter == 0 {
 		return true
 	}
@@ -86,8 +86,8 @@ func (r *Registry) matchesAgent(existing *accountEntry, c claim) bool {
 	return existing.agent.Key == "" || existing.agent.Key == c.key.ID
 }
 
-// agentBindingAfter returns the binding to store with an accepted claim. existing is nil for a new account.
-func (r *Registry) agentBindingAfter(existing *accountEntry, c claim) agentBinding {
+// agentBindingAfter returns the binding to store with an accepted declaration. existing is nil for a new account.
+func (r *Registry) agentBindingAfter(existing *accountEntry, c keyedDeclaration) agentBinding {
 	if c.isDynamic() {
 		return agentBinding{}
 	}
@@ -100,8 +100,9 @@ func (r *Registry) agentBindingAfter(existing *accountEntry, c claim) agentBindi
 	return agentBinding{Key: c.key.ID, SinceMillis: time.Now().UnixMilli()}
 }
 
-// isReplaceable reports whether a claim may replace an existing account's agent and cluster. The caller must hold r.mu.
-func (r *Registry) isReplaceable(existing *accountEntry, c claim, now time.Time) bool {
+// isReplaceable reports whether a declaration may replace an existing account's agent and cluster. The caller must hold
+// r.mu.
+func (r *Registry) isReplaceable(existing *accountEntry, c keyedDeclaration, now time.Time) bool {
 	replaceAfter := r.policyFor(c.name()).ReplaceAfter
 	if replaceAfter == 0 || c.isDynamic() || r.opts.Directory.IsServed(c.name()) {
 		return false
@@ -140,9 +141,9 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
-// refreshForReplacement calls refreshLiveness if a claim would replace an account according to the state in memory.
-// Otherwise it returns the zero time, at which no account is replaceable.
-func (r *Registry) refreshForReplacement(ctx context.Context, c claim) (time.Time, error) {
+// refreshForReplacement calls refreshLiveness if a declaration would replace an account according to the state in
+// memory. Otherwise it returns the zero time, at which no account is replaceable.
+func (r *Registry) refreshForReplacement(ctx context.Context, c keyedDeclaration) (time.Time, error) {
 	r.mu.Lock()
 	existing := r.accounts[c.name()]
 	isDue := !r.matchesBinding(existing, c) && r.isReplaceable(existing, c, time.Now())
@@ -170,9 +171,9 @@ func (r *Registry) refreshLiveness(ctx context.Context) (time.Time, error) {
 	return now, nil
 }
 
-// describeAgentConflict returns the reason to reject a claim for an account whose policy has replaceAfter. The text
-// is stored, so it has no countdown and survives a routine reconnect. The caller must hold r.mu.
-func (r *Registry) describeAgentConflict(existing *accountEntry, c claim) string {
+// describeAgentConflict returns the reason to reject a declaration of an account whose policy has replaceAfter. The
+// text is stored, so it has no countdown and survives a routine reconnect. The caller must hold r.mu.
+func (r *Registry) describeAgentConflict(existing *accountEntry, c keyedDeclaration) string {
 	if c.hasDefinition || existing.Declaration.GetDynamic() != 0 {
 		return fmt.Sprintf(`name: %q is the name of a dynamic account. Rename this agent's account, or run `+
 			`"fairlead account remove %s --yes" to delete the dynamic account`, c.name(), shell.Quote(c.name()))
@@ -195,8 +196,8 @@ func (r *Registry) describeAgentConflict(existing *accountEntry, c claim) string
 		clusterid.ApprovalCommand(c.name(), c.declaration.GetCluster()))
 }
 
-// IsRejectionOutdated reports whether an agent's claim for a name under replaceAfter would now be rejected for another
-// reason, or no longer competes with a dynamic account.
+// IsRejectionOutdated reports whether an agent's declaration of a name under replaceAfter would now be rejected for
+// another reason, or no longer competes with a dynamic account.
 func (r *Registry) IsRejectionOutdated(dynamicAccounts DynamicAccounts, name, instance string) bool {
 	r.mu.Lock()
 	conflict := r.clusterConflicts[clusterConflictKey{name, instance}]
@@ -204,7 +205,7 @@ func (r *Registry) IsRejectionOutdated(dynamicAccounts DynamicAccounts, name, in
 	if conflict == nil {
 		return false
 	}
-	hasDefinition, err := r.hasDefinition(dynamicAccounts, conflict.claim)
+	hasDefinition, err := r.hasDefinition(dynamicAccounts, conflict.rejected)
 	if err != nil {
 		return false
 	}
@@ -214,14 +215,14 @@ func (r *Registry) IsRejectionOutdated(dynamicAccounts DynamicAccounts, name, in
 	if r.removalsInProgress[name] {
 		return false
 	}
-	if hasDefinition != conflict.claim.hasDefinition {
+	if hasDefinition != conflict.rejected.hasDefinition {
 		return true
 	}
 	existing := r.accounts[name]
-	if existing == nil || conflict.claim.isDynamic() || r.policyFor(name).ReplaceAfter == 0 {
+	if existing == nil || conflict.rejected.isDynamic() || r.policyFor(name).ReplaceAfter == 0 {
 		return false
 	}
-	return r.describeAgentConflict(existing, conflict.claim) != conflict.reason
+	return r.describeAgentConflict(existing, conflict.rejected) != conflict.reason
 }
 
 // CheckAgentRemoval returns the reason why an agent must not remove an account that belongs to another agent, or "".
@@ -233,7 +234,8 @@ func (r *Registry) CheckAgentRemoval(ctx context.Context, name string, key ident
 		return "", err
 	}
 	existing := r.findEntry(name)
-	if existing == nil || r.matchesAgent(existing, claim{declaration: &linkv1.Account{Name: name}, key: key}) {
+	c := keyedDeclaration{declaration: &linkv1.Account{Name: name}, key: key}
+	if existing == nil || r.matchesAgent(existing, c) {
 		return "", nil
 	}
 	return "the account belongs to another agent: " + existing.DeclaringAgent, nil

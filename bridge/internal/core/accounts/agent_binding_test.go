@@ -73,7 +73,7 @@ func (p *replacementPolicy) options() accounts.Options {
 	}}
 }
 
-// expectNoTakeover checks that no claim gives the account "prod" in cluster a to another key.
+// expectNoTakeover checks that no declaration gives the account "prod" in cluster a to another key.
 func expectNoTakeover(t *testing.T, r *accounts.Registry) {
 	t.Helper()
 	a, b := clusterNamed("a"), clusterNamed("b")
@@ -86,7 +86,7 @@ func expectNoTakeover(t *testing.T, r *accounts.Registry) {
 		"a dynamic account":     {Cluster: a, Dynamic: 1},
 	} {
 		if agentWithKey("other").declare(t, r, d) == "" {
-			t.Fatalf("another key that claims %s was accepted", name)
+			t.Fatalf("another key that declares %s was accepted", name)
 		}
 	}
 }

@@ -21,20 +21,20 @@ import (
 // clusterConflictKey identifies an agent instance and the account that it declared.
 type clusterConflictKey struct{ account, instance string }
 
-// clusterConflict is a rejected claim. It is never modified.
+// clusterConflict is a rejected declaration. It is never modified.
 type clusterConflict struct {
-	claim  claim
-	reason string
+	rejected keyedDeclaration
+	reason   string
 }
 
 // maxClusterConflicts limits the number of recorded conflicts. At the limit, all records are cleared, and the affected
 // agents stay rejected until they declare their accounts again.
 const maxClusterConflicts = 10_000
 
-// checkBinding returns the reason to reject a claim whose name is bound to another cluster or agent, and records the
-// conflict. It returns "" if there is no conflict, or if the claim replaces the account at the time now. existing is
-// nil for a new account.
-func (r *Registry) checkBinding(agent *linkv1.Agent, existing *accountEntry, c claim,
+// checkBinding returns the reason to reject a declaration whose name is bound to another cluster or agent, and records
+// the conflict. It returns "" if there is no conflict, or if the declaration replaces the account at the time now.
+// existing is nil for a new account.
+func (r *Registry) checkBinding(agent *linkv1.Agent, existing *accountEntry, c keyedDeclaration,
 	now time.Time) (reason string, isReplacement bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,12 +49,12 @@ func (r *Registry) checkBinding(agent *linkv1.Agent, existing *accountEntry, c c
 		clear(r.clusterConflicts)
 	}
 	reason = r.describeConflict(existing, c)
-	r.clusterConflicts[key] = &clusterConflict{claim: c, reason: reason}
+	r.clusterConflicts[key] = &clusterConflict{rejected: c, reason: reason}
 	return reason, false
 }
 
-// describeConflict returns the reason to reject a claim that matchesBinding rejects. The caller must hold r.mu.
-func (r *Registry) describeConflict(existing *accountEntry, c claim) string {
+// describeConflict returns the reason to reject a declaration that matchesBinding rejects. The caller must hold r.mu.
+func (r *Registry) describeConflict(existing *accountEntry, c keyedDeclaration) string {
 	isUnderPolicy := r.policyFor(c.name()).ReplaceAfter > 0 && !c.isDynamic()
 	if isUnderPolicy || c.hasDefinition {
 		return r.describeAgentConflict(existing, c)
@@ -80,18 +80,18 @@ func (r *Registry) IsConflictResolved(name, instance string) bool {
 		return false
 	}
 	existing := r.accounts[name]
-	return r.matchesBinding(existing, conflict.claim) || r.isReplaceable(existing, conflict.claim, time.Now())
+	return r.matchesBinding(existing, conflict.rejected) || r.isReplaceable(existing, conflict.rejected, time.Now())
 }
 
 // MatchesBinding reports whether an agent and the cluster of its declaration may use the account's name now.
 func (r *Registry) MatchesBinding(d *linkv1.Account, key identity.AgentKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.matchesBinding(r.accounts[d.GetName()], claim{declaration: d, key: key})
+	return r.matchesBinding(r.accounts[d.GetName()], keyedDeclaration{declaration: d, key: key})
 }
 
-// matchesBinding reports whether a claim satisfies both the agent binding and the cluster binding.
-func (r *Registry) matchesBinding(existing *accountEntry, c claim) bool {
+// matchesBinding reports whether a declaration satisfies both the agent binding and the cluster binding.
+func (r *Registry) matchesBinding(existing *accountEntry, c keyedDeclaration) bool {
 	if existing == nil {
 		return !c.hasDefinition
 	}

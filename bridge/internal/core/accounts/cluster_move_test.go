@@ -49,7 +49,7 @@ func TestClusterMove_RequiresApproval(t *testing.T) {
 		t.Errorf("got %v for an unknown account", err)
 	}
 
-	// Neither an agent's own claim nor an unverified declaration changes the binding.
+	// Neither an agent's own report nor an unverified declaration changes the binding.
 	expectAccepted(t, r, &linkv1.Account{Cluster: a, Dynamic: 1, ApprovedCluster: "uid:b"})
 	expectAccepted(t, r, &linkv1.Account{Cluster: []string{"ca:b"}, Dynamic: 2, ClusterUnverified: true})
 	for name, declared := range map[string]*linkv1.Account{

@@ -95,7 +95,7 @@ func (r *Registry) applyDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		}
 	}
 
-	if err != nil || reason != "" || !isTakeover(previous, claim{declaration: d, key: scope.AgentKey()}) {
+	if err != nil || reason != "" || !isTakeover(previous, keyedDeclaration{declaration: d, key: scope.AgentKey()}) {
 		return reason, err
 	}
 	// The new agent has not lost the permissions of the kubeconfig or the agent that it replaces.
@@ -103,9 +103,9 @@ func (r *Registry) applyDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	return "", err
 }
 
-// isTakeover reports whether an accepted claim has replaced a dynamic account, or the agent that an account was bound
-// to. previous is nil for a new account.
-func isTakeover(previous *accountEntry, c claim) bool {
+// isTakeover reports whether an accepted declaration has replaced a dynamic account, or the agent that an account was
+// bound to. previous is nil for a new account.
+func isTakeover(previous *accountEntry, c keyedDeclaration) bool {
 	if previous == nil || c.isDynamic() {
 		return false
 	}
@@ -147,7 +147,7 @@ func checkNameAndScope(name string, scope Scope) string {
 func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
 	name, declaredBy := d.GetName(), agentName(agent)
-	c := claim{declaration: d, key: scope.AgentKey()}
+	c := keyedDeclaration{declaration: d, key: scope.AgentKey()}
 	if reason := r.checkAgentKey(c); reason != "" {
 		return reason, nil
 	}

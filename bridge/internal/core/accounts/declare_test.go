@@ -62,8 +62,8 @@ func testDefinedName(t *testing.T, d *storetest.DB) {
 	_, err := r.AllowClusterMove(t.Context(), "prod", "uid:b")
 	must.NoError(t, err)
 	for _, cluster := range []string{"a", "b", "c"} {
-		claim := &linkv1.Account{Name: "prod", Cluster: clusterNamed(cluster)}
-		if isAccepted(t, r, agentWithKey("edge"), definedAccounts{}, claim) {
+		declaration := &linkv1.Account{Name: "prod", Cluster: clusterNamed(cluster)}
+		if isAccepted(t, r, agentWithKey("edge"), definedAccounts{}, declaration) {
 			t.Fatalf("an agent in cluster %s took over a dynamic account", cluster)
 		}
 	}

@@ -156,7 +156,7 @@ func isSameMember(before, after *linkv1.Account, dynamic DynamicAccountInfo) boo
 }
 
 // isNewToManagers reports whether a manager's agent would start to serve an account that no such agent serves. An agent
-// can claim any cluster, so an unchanged declaration does not prove that operations reach the same place.
+// can report any cluster, so an unchanged declaration does not prove that operations reach the same place.
 func (r *Registry) isNewToManagers(scope Scope, existing *accountEntry) bool {
 	if len(scope.ManagerPatterns()) == 0 {
 		return false

@@ -68,7 +68,8 @@ type Registry struct {
 	pausedAt map[string]time.Time
 	// waitingForArmory holds the paused accounts that the Armory Scale Agent still serves.
 	waitingForArmory map[string]time.Time
-	// clusterConflicts holds the claims that were rejected because their name is bound to another cluster or agent.
+	// clusterConflicts holds the declarations that were rejected because their name is bound to another cluster or
+	// agent.
 	clusterConflicts map[clusterConflictKey]*clusterConflict
 	// removalsInProgress holds the accounts that this bridge is removing.
 	removalsInProgress map[string]bool

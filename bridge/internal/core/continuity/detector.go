@@ -12,7 +12,7 @@
 //   - Only its own process advances a counter, and only while the database has all of its decisions. Writes after a
 //     restore therefore cannot hide the restore.
 //   - Marks are encrypted with the key file, so an agent cannot fake a restore. Epochs cannot serve as marks, because
-//     an agent can claim any epoch.
+//     an agent can report any epoch.
 //   - A returned mark is no loss if the database shows that it was in use without that mark's bridge. The agent was
 //     then connected to a copy, and only its own accounts are repaired.
 //   - An agent gets no new mark until the mark that it returned has been checked.

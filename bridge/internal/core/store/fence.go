@@ -171,7 +171,7 @@ func (f fenceRow) isHeldByOther(req AttachRequest) bool {
 }
 
 // isBehind reports whether the agent has attached the account in a database that has more of its writes than this one.
-// An agent can claim any epoch, so that must affect only its own account.
+// An agent can report any epoch, so that must affect only its own account.
 func (f fenceRow) isBehind(req AttachRequest) bool { return f.epoch != 0 && f.epoch < req.ResumeEpoch }
 
 func (f fenceRow) isResumableBy(req AttachRequest) bool {

@@ -31,7 +31,7 @@ type Token struct {
 	LastUsedAt int64
 	RevokedAt  int64
 	// LastRejectedAt is when an agent last failed to enroll because the token had expired or had no uses left.
-	// RejectedAgent is the name that this agent claimed.
+	// RejectedAgent is the name that this agent reported.
 	LastRejectedAt int64
 	RejectedAgent  string
 	// RemainingMillis is the token's remaining lifetime when it was read. It is valid only if ExpiresAt is set.

@@ -14,7 +14,7 @@ type TokenKey struct {
 	TokenID string
 	// Hash is the SHA-256 of the SubjectPublicKeyInfo.
 	Hash []byte
-	// Agent is the name that the agent claimed, or empty if it is not known yet.
+	// Agent is the name that the agent reported, or empty if it is not known yet.
 	Agent string
 	// EnrolledAt is in Unix milliseconds by the database's clock.
 	EnrolledAt int64
