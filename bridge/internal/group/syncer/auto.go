@@ -84,10 +84,10 @@ func (s *AutoSyncer) Run(ctx context.Context) error {
 
 // findWork returns what the bridge must do for a group now, or nil.
 func (s *AutoSyncer) findWork(ctx context.Context, group string, status GroupStatus) func() error {
-	if status.claim.RolloutID != "" {
-		return func() error { return s.endAbandonedClaim(ctx, group, status.claim) }
+	if status.lease.RolloutID != "" {
+		return func() error { return s.endAbandonedLease(ctx, group, status.lease) }
 	}
-	isDelayed := time.Now().Before(status.claim.ExpiresAt)
+	isDelayed := time.Now().Before(status.lease.ExpiresAt)
 	if status.isDue && !isDelayed && s.isIdle(ctx, group) {
 		return func() error { return s.syncGroup(ctx, group) }
 	}
@@ -102,18 +102,18 @@ func (s *AutoSyncer) isIdle(ctx context.Context, group string) bool {
 	return err == nil && len(running) == 0 && s.Monitor.guard.StopReason(ctx, group, nil, true).ReasonCode == ""
 }
 
-// syncGroup runs one sync as the user who deployed its objects, unless another bridge claims it first.
+// syncGroup runs one sync as the user who deployed its objects, unless another bridge acquires the lease first.
 func (s *AutoSyncer) syncGroup(ctx context.Context, group string) error {
 	ctx, cancel := context.WithTimeout(ctx, autoSyncTimeout)
 	defer cancel()
-	c, err := s.claimGaps(ctx, group)
+	c, err := s.acquireLease(ctx, group)
 	if err != nil || len(c.gaps) == 0 {
 		return err
 	}
 
 	ctx = call.WithCaller(ctx, call.Caller{User: c.deployer.User, DisplayName: journal.AutoSyncActor,
 		Access: c.deployer.PossibleAccess()[0], IsTeam: c.deployer.IsTeam})
-	request := Request{Group: group, Accounts: slices.Sorted(maps.Keys(c.gaps)), claim: &c}
+	request := Request{Group: group, Accounts: slices.Sorted(maps.Keys(c.gaps)), lease: &c}
 	hasStarted := false
 	result, err := s.sync(ctx, fullVisibility{}, request, func(id string) {
 		// Audit the sync before its first change, so that a crash cannot hide it. The journal has the result.
@@ -128,12 +128,12 @@ func (s *AutoSyncer) syncGroup(ctx context.Context, group string) error {
 		if problem.ReasonCode == reasoncode.NoMemberAvailable {
 			code = problem.ReasonCode
 		}
-		return cmp.Or(err, s.endClaim(ctx, group, c.rolloutID, code, true))
+		return cmp.Or(err, s.endLease(ctx, group, c.rolloutID, code, true))
 	}
 	if err != nil && !c.isRecorded {
-		return err // Only the journal shows whether the sync may be retried, so endAbandonedClaim ends the claim.
+		return err // Only the journal shows whether the sync may be retried, so endAbandonedLease ends the lease.
 	}
-	return cmp.Or(err, s.endClaim(ctx, group, c.rolloutID, reasoncode.Interrupted, true))
+	return cmp.Or(err, s.endLease(ctx, group, c.rolloutID, reasoncode.Interrupted, true))
 }
 
 // findFirstProblem returns the first problem of a sync, or the zero Problem.
@@ -152,9 +152,9 @@ func findFirstProblem(result Result, err error) rollout.Problem {
 }
 
 func (s *AutoSyncer) audit(ctx context.Context, r Request, rolloutID, failure string) {
-	detail := fmt.Sprintf("deployer=%q accounts=%s", r.claim.deployer.User, strings.Join(r.Accounts, ","))
-	if r.claim.skipReason != "" {
-		detail = fmt.Sprintf("skipped=%q %s", r.claim.skipReason, detail)
+	detail := fmt.Sprintf("deployer=%q accounts=%s", r.lease.deployer.User, strings.Join(r.Accounts, ","))
+	if r.lease.skipReason != "" {
+		detail = fmt.Sprintf("skipped=%q %s", r.lease.skipReason, detail)
 	}
 	entry := store.AuditEntry{Actor: journal.AutoSyncActor, Bridge: truncate.Text(s.BridgeName, 190),
 		Action: "group.sync", Target: r.Group, Detail: truncate.Text(detail, 2048), Outcome: "ok",

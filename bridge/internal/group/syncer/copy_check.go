@@ -58,7 +58,7 @@ func (p *planner) newCopyCheck() *copyCheck {
 	c := &copyCheck{planner: p, missed: map[string][]*compare.DeployedObject{}}
 	objects := slices.Concat(p.objects, p.outdated)
 	isMissed := map[string]bool{}
-	for account := range p.claim.gaps {
+	for account := range p.lease.gaps {
 		isCovered := map[string]bool{}
 		for _, o := range p.objectsOf(account) {
 			isCovered[applicationOf(o)] = true
@@ -233,7 +233,7 @@ func (c *copyCheck) skipUnconfirmed(ctx context.Context, account string, items [
 		problem := problems[applicationOf(it.Object)]
 		if !it.hasProblem() && problem.ReasonCode != "" {
 			it.problem = problem
-			c.claim.skipReason = cmp.Or(c.claim.skipReason, problem.Reason)
+			c.lease.skipReason = cmp.Or(c.lease.skipReason, problem.Reason)
 		}
 	}
 	return nil
@@ -243,9 +243,9 @@ func (c *copyCheck) skipUnconfirmed(ctx context.Context, account string, items [
 func (c *copyCheck) findMemberObstacle(ctx context.Context, account string,
 	o *compare.DeployedObject) rollout.Problem {
 	gap := c.gaps[account][o.Key]
-	_, isClaimed := c.claim.gaps[account][o.Key]
+	_, isLeased := c.lease.gaps[account][o.Key]
 	needsManualSync := gap.Blocker.Code != "" || gap.DeployerID == ""
-	if !isClaimed && gap.Kind == delivery.Missed && needsManualSync {
+	if !isLeased && gap.Kind == delivery.Missed && needsManualSync {
 		return rollout.Problemf(reasoncode.Blocked, "%s of the same application is not synced", formatKey(o.Key))
 	}
 

@@ -61,13 +61,13 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 		return Lag{Code: reasoncode.VersionConflict, Reason: "a sync would not disable the version that runs there",
 			Fix: "deploy the version that you want"}
 	case gap.Blocker.Code != "":
-		return a.explainBlocker(gap.Blocker, r.Claim)
+		return a.explainBlocker(gap.Blocker, r.Lease)
 	case r.HasFailedEverywhere(gap.Key):
-		return a.explainBlocker(delivery.Blocker{Code: reasoncode.ReleaseFailed}, r.Claim)
+		return a.explainBlocker(delivery.Blocker{Code: reasoncode.ReleaseFailed}, r.Lease)
 	case !a.spec.SyncOnConnect || gap.DeployerID == "":
 		return Lag{Code: reasoncode.Behind, Fix: a.runSync}
 	case r.PredatesRestore(gap.Version, a.restoredAt):
-		return a.explainBlocker(delivery.Blocker{Code: reasoncode.DatabaseRestored}, r.Claim)
+		return a.explainBlocker(delivery.Blocker{Code: reasoncode.DatabaseRestored}, r.Lease)
 	case !gap.WasTargeted && !a.spec.SelectsByName(account.Declaration.GetName()):
 		return Lag{Code: reasoncode.NotApproved,
 			Reason: "the cluster joined after the deploy, and the group does not select it by name",

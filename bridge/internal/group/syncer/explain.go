@@ -106,7 +106,7 @@ func (a advisor) explainPendingSync(ctx context.Context, record *cachedRecord, a
 		return a.explainWait(ctx, record, gaps, Lag{Code: reasoncode.WaitingForRollout,
 			Fix: "an automatic sync starts when no rollout of the group is running"})
 	case reasoncode.NoMemberAvailable:
-		lag := a.explainBlocker(delivery.Blocker{Code: reasoncode.NoMemberAvailable}, record.Claim)
+		lag := a.explainBlocker(delivery.Blocker{Code: reasoncode.NoMemberAvailable}, record.Lease)
 		lag.Fix = retryAdvice
 		return lag
 	default:
@@ -141,12 +141,12 @@ func (a advisor) explainRestore() Lag {
 			`", repeat the lost deploys and deletes through the group, and ` + a.runSync}
 }
 
-func (a advisor) explainBlocker(b delivery.Blocker, claim delivery.Claim) Lag {
+func (a advisor) explainBlocker(b delivery.Blocker, lease delivery.SyncLease) Lag {
 	group := shell.Quote(a.spec.Name)
 	lag := Lag{Code: b.Code, Reason: fmt.Sprintf("the last sync did not update it (%s)", b.Code),
 		Fix: `see "` + a.command + ` --dry-run", then sync or deploy again`}
 	switch {
-	case b.Code == reasoncode.Progressing && b.RolloutID == claim.RolloutID:
+	case b.Code == reasoncode.Progressing && b.RolloutID == lease.RolloutID:
 		lag.Reason = "an automatic sync has started"
 		lag.Fix = `run "fairlead group status ` + group + ` --watch"`
 	case b.Code == reasoncode.MembersDisagree:

@@ -48,7 +48,7 @@ type GroupStatus struct {
 	// RepairedStages has the rollout IDs of the failed verification stages whose Jobs all members have passed in syncs.
 	RepairedStages []string
 
-	claim delivery.Claim
+	lease delivery.SyncLease
 	// isDue is true if a member can be synced automatically once no rollout is running.
 	isDue bool
 }
@@ -157,7 +157,7 @@ func (m *Monitor) loadRecord(ctx context.Context, group, revision string) (*cach
 
 func (a advisor) checkGroup(ctx context.Context, records map[string]*cachedRecord, members []call.Account) GroupStatus {
 	record := records[a.spec.Name]
-	status := GroupStatus{claim: record.Claim, MissedBy: map[ObjectVersion][]string{}}
+	status := GroupStatus{lease: record.Lease, MissedBy: map[ObjectVersion][]string{}}
 	isFromBackup := record.HasRestoredObject(a.restoredAt)
 	wasCurrent := *record.current.Load()
 	isCurrent := make(map[delivery.Cluster]bool, len(members))

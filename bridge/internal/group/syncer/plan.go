@@ -21,8 +21,8 @@ type planner struct {
 	members   []string
 	visible   registry.Visibility
 	overwrite bool
-	// claim is nil unless the sync is automatic.
-	claim *claim
+	// lease is nil unless the sync is automatic.
+	lease *leasedSync
 
 	// objects and outdated together are the desired state.
 	objects, outdated []*compare.DeployedObject
@@ -36,7 +36,7 @@ type planner struct {
 	restoredAt int64
 }
 
-func (p *planner) isAutomatic() bool { return p.claim != nil }
+func (p *planner) isAutomatic() bool { return p.lease != nil }
 
 // load reads the desired state, and what the given members have missed of it.
 func (p *planner) load(ctx context.Context, accounts []string) error {
@@ -101,13 +101,13 @@ func keysOf(objects []*compare.DeployedObject) map[string]bool {
 }
 
 // objectsOf returns the objects that the sync covers in a member. An automatic sync covers only the versions that it
-// has claimed.
+// has leased.
 func (p *planner) objectsOf(account string) []*compare.DeployedObject {
 	if !p.isAutomatic() {
 		return p.objects
 	}
 	return slices.DeleteFunc(slices.Clone(p.objects), func(o *compare.DeployedObject) bool {
-		return p.claim.gaps[account][o.Key].Version != o.Version()
+		return p.lease.gaps[account][o.Key].Version != o.Version()
 	})
 }
 

@@ -106,7 +106,7 @@ func (p *planner) checkAndRecord(ctx context.Context, req deploy.SyncRequest, it
 		return err
 	}
 	if p.isAutomatic() {
-		p.claim.isRecorded = true
+		p.lease.isRecorded = true
 	}
 	return nil
 }

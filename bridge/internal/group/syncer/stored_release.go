@@ -26,7 +26,7 @@ func (a advisor) explainWait(ctx context.Context, record *cachedRecord, gaps []d
 		value, _ := record.releases.Load(gap.Key)
 		release, _ := value.(storedRelease)
 		if release.lacksValues {
-			return a.explainBlocker(delivery.Blocker{Code: reasoncode.ValuesNotDeployed}, record.Claim)
+			return a.explainBlocker(delivery.Blocker{Code: reasoncode.ValuesNotDeployed}, record.Lease)
 		}
 		if release.mayLackJobs {
 			lag.Fix = "if the release had verification Jobs, deploy again; otherwise, " + wait.Fix

@@ -37,8 +37,8 @@ type Request struct {
 	// Overwrite also replaces edits, and changes that are or may be newer than the desired state.
 	Overwrite bool
 
-	// claim is set for an automatic sync.
-	claim *claim
+	// lease is set for an automatic sync.
+	lease *leasedSync
 }
 
 func (r Request) selectMembers(members []string) []string {
@@ -61,8 +61,8 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	}
 	req := deploy.SyncRequest{Set: planset.New(spec, nil), ID: rand.Text(), RequestedAt: time.Now(), DryRun: r.DryRun}
 	req.Members = r.selectMembers(members)
-	if r.claim != nil {
-		req.ID = r.claim.rolloutID
+	if r.lease != nil {
+		req.ID = r.lease.rolloutID
 		spec.MaxConcurrent = cmp.Or(spec.MaxConcurrent, maxAutoSyncMembers)
 		// One agent that disconnects again must not block the other members.
 		spec.SkipDisconnected = true
@@ -70,7 +70,7 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	}
 	req.OnRecorded = func() { onStarted(req.ID) }
 
-	p := &planner{Syncer: sy, spec: spec, members: members, visible: visible, overwrite: r.Overwrite, claim: r.claim}
+	p := &planner{Syncer: sy, spec: spec, members: members, visible: visible, overwrite: r.Overwrite, lease: r.lease}
 	items, unrepeatable, err := p.plan(ctx, &req)
 	if err != nil {
 		return Result{}, err

@@ -24,8 +24,9 @@ type Record struct {
 	// Deployers is indexed by Entry.DeployerID.
 	Deployers map[string]Deployer `json:"deployers"`
 	// Generation counts the assignments of slots.
-	Generation int   `json:"generation"`
-	Claim      Claim `json:"claim,omitzero"`
+	Generation int `json:"generation"`
+	// Lease keeps the JSON key that releases have stored.
+	Lease SyncLease `json:"claim,omitzero"`
 	// AcceptedRestore is the time of the last database restore after which a user has synced the whole group.
 	AcceptedRestore int64 `json:"acceptedRestore,omitempty"`
 	// FailedStages is sorted by time.

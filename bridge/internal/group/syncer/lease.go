@@ -17,13 +17,13 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file reserves an automatic sync for one bridge, and ends that reservation.
+// This file acquires and ends the lease that lets one bridge run an automatic sync.
 
-// claimTTL exceeds the timeouts of the two comparisons that precede a sync's rollout.
-const claimTTL = 25 * time.Minute
+// syncLeaseTTL exceeds the timeouts of the two comparisons that precede a sync's rollout.
+const syncLeaseTTL = 25 * time.Minute
 
-// claim is what one automatic sync may apply. All objects have the same deployer, whom agents may impersonate.
-type claim struct {
+// leasedSync is what one automatic sync may apply. All objects have the same deployer, whom agents may impersonate.
+type leasedSync struct {
 	rolloutID string
 	deployer  delivery.Deployer
 	// gaps is indexed by member and key.
@@ -35,8 +35,8 @@ type claim struct {
 	isRecorded bool
 }
 
-// claimGaps reserves the next automatic sync of a group for this bridge. The claim has no gaps if none is due.
-func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err error) {
+// acquireLease leases the next automatic sync of a group for this bridge. The result has no gaps if none is due.
+func (s *AutoSyncer) acquireLease(ctx context.Context, group string) (c leasedSync, err error) {
 	spec, _, err := s.Directory.RequireMembers(group, nil)
 	if err != nil {
 		return c, err
@@ -60,16 +60,16 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 	err = s.Comparer.DesiredState.UpdateDeliveries(ctx, group, func(r *delivery.Record) {
 		// The update can run again, with another record.
 		clear(a.hasRecipient)
-		c = claim{}
-		if r.Claim.RolloutID != "" || time.Now().Before(r.Claim.ExpiresAt) {
+		c = leasedSync{}
+		if r.Lease.RolloutID != "" || time.Now().Before(r.Lease.ExpiresAt) {
 			return
 		}
 
 		c = a.selectGaps(r, ready, inUse)
 		for account, gaps := range c.gaps {
-			r.Claim = delivery.Claim{RolloutID: c.rolloutID, ExpiresAt: time.Now().Add(claimTTL)}
+			r.Lease = delivery.SyncLease{RolloutID: c.rolloutID, ExpiresAt: time.Now().Add(syncLeaseTTL)}
 			for _, gap := range gaps {
-				r.ClaimGap(account, gap)
+				r.LeaseGap(account, gap)
 			}
 		}
 	})
@@ -77,7 +77,7 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 }
 
 // selectGaps returns the gaps without an obstacle that belong to the deployer whose objects must be applied first.
-func (a advisor) selectGaps(r *delivery.Record, members []call.Account, inUse map[string]bool) claim {
+func (a advisor) selectGaps(r *delivery.Record, members []call.Account, inUse map[string]bool) leasedSync {
 	byMember := map[string]map[string]delivery.Gap{}
 	byKey := map[string]delivery.Gap{}
 	for _, account := range members {
@@ -91,7 +91,7 @@ func (a advisor) selectGaps(r *delivery.Record, members []call.Account, inUse ma
 		byMember[account.Declaration.GetName()] = gaps
 	}
 	if len(byKey) == 0 {
-		return claim{}
+		return leasedSync{}
 	}
 
 	first := slices.MinFunc(slices.Collect(maps.Values(byKey)), func(x, y delivery.Gap) int {
@@ -103,7 +103,7 @@ func (a advisor) selectGaps(r *delivery.Record, members []call.Account, inUse ma
 			delete(byMember, name)
 		}
 	}
-	return claim{rolloutID: rand.Text(), deployer: r.Deployers[first.DeployerID], gaps: byMember}
+	return leasedSync{rolloutID: rand.Text(), deployer: r.Deployers[first.DeployerID], gaps: byMember}
 }
 
 // applyRank is lower for an object that others may need.
@@ -118,9 +118,9 @@ func applyRank(gap delivery.Gap) int {
 	return 2
 }
 
-// endAbandonedClaim ends a claim whose bridge has not recorded a result. It allows a retry unless the journal shows
+// endAbandonedLease ends a lease whose bridge has not recorded a result. It allows a retry unless the journal shows
 // that the sync failed or was aborted.
-func (s *AutoSyncer) endAbandonedClaim(ctx context.Context, group string, c delivery.Claim) error {
+func (s *AutoSyncer) endAbandonedLease(ctx context.Context, group string, c delivery.SyncLease) error {
 	r, err := s.Journal.FindRecord(ctx, c.RolloutID)
 	if err != nil {
 		return err
@@ -131,15 +131,15 @@ func (s *AutoSyncer) endAbandonedClaim(ctx context.Context, group string, c deli
 
 	mayRetry := r == nil || r.State.Outcome.Succeeded() || journal.IsInterruptedSync(r.Row)
 	if mayRetry {
-		return s.endClaim(ctx, group, c.RolloutID, reasoncode.Interrupted, true)
+		return s.endLease(ctx, group, c.RolloutID, reasoncode.Interrupted, true)
 	}
 	code := cmp.Or(journal.StopRequest(r.Row.StopCode, r.Row.StopReason).ReasonCode, reasoncode.Failed)
-	return s.endClaim(ctx, group, c.RolloutID, code, false)
+	return s.endLease(ctx, group, c.RolloutID, code, false)
 }
 
-// isAbandoned reports whether the bridge that made a claim has stopped working on it. r is the claim's rollout, or nil
-// if that has not started.
-func isAbandoned(c delivery.Claim, r *journal.Record) bool {
+// isAbandoned reports whether the bridge that acquired a lease has stopped working on it. r is the lease's rollout, or
+// nil if that has not started.
+func isAbandoned(c delivery.SyncLease, r *journal.Record) bool {
 	switch {
 	case r == nil:
 		return !time.Now().Before(c.ExpiresAt)
@@ -148,18 +148,18 @@ func isAbandoned(c delivery.Claim, r *journal.Record) bool {
 	case r.Row.State == string(rollout.Running):
 		return false
 	}
-	return r.Row.HeartbeatAge >= claimTTL // The bridge compares the members again after the rollout.
+	return r.Row.HeartbeatAge >= syncLeaseTTL // The bridge compares the members again after the rollout.
 }
 
-// endClaim ends a claim if it is still the group's, and delays the next sync if some of its gaps have no result.
-func (s *AutoSyncer) endClaim(ctx context.Context, group, rolloutID string, code reasoncode.Code, mayRetry bool) error {
+// endLease ends a lease if it is still the group's, and delays the next sync if some of its gaps have no result.
+func (s *AutoSyncer) endLease(ctx context.Context, group, rolloutID string, code reasoncode.Code, mayRetry bool) error {
 	return s.Comparer.DesiredState.UpdateDeliveries(context.WithoutCancel(ctx), group, func(r *delivery.Record) {
-		if r.Claim.RolloutID != rolloutID {
+		if r.Lease.RolloutID != rolloutID {
 			return
 		}
-		hadGaps := r.EndClaim(code, mayRetry)
+		hadGaps := r.EndLease(code, mayRetry)
 		if hadGaps {
-			r.Claim.ExpiresAt = time.Now().Add(retryDelay)
+			r.Lease.ExpiresAt = time.Now().Add(retryDelay)
 		}
 	})
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file reserves the gaps of a group for one automatic sync.
+// This file leases the gaps of a group to one automatic sync.
 
 // MaxPostponements limits the automatic syncs that end without a result in a member, such as one whose agent flaps.
 const MaxPostponements = 5
 
-// Claim is the automatic sync that a bridge has started. A group has at most one.
-type Claim struct {
+// SyncLease is held by the bridge that has started an automatic sync. A group has at most one.
+type SyncLease struct {
 	// RolloutID is empty during the delay after a postponed sync.
 	RolloutID string `json:"rollout,omitempty"`
 	// ExpiresAt is when the next automatic sync may start, unless a rollout is running. It uses a bridge's clock, which
@@ -21,18 +21,18 @@ type Claim struct {
 	ExpiresAt time.Time `json:"expiresAt"`
 }
 
-func (c Claim) blocker() Blocker {
-	return Blocker{Code: reasoncode.Progressing, RolloutID: c.RolloutID}
+func (l SyncLease) blocker() Blocker {
+	return Blocker{Code: reasoncode.Progressing, RolloutID: l.RolloutID}
 }
 
-// ClaimGap adds a gap of the kind Missed to r.Claim.
-func (r *Record) ClaimGap(member string, gap Gap) {
-	r.Entries[gap.Key].setBlocker(r.slots[member], r.Claim.blocker())
+// LeaseGap adds a gap of the kind Missed to r.Lease.
+func (r *Record) LeaseGap(member string, gap Gap) {
+	r.Entries[gap.Key].setBlocker(r.slots[member], r.Lease.blocker())
 }
 
-// EndClaim ends r.Claim, and blocks the gaps without a result with the given code. If mayRetry is true, it unblocks
+// EndLease ends r.Lease, and blocks the gaps without a result with the given code. If mayRetry is true, it unblocks
 // them instead, up to MaxPostponements times. It reports whether there were such gaps.
-func (r *Record) EndClaim(code reasoncode.Code, mayRetry bool) (hadGaps bool) {
+func (r *Record) EndLease(code reasoncode.Code, mayRetry bool) (hadGaps bool) {
 	for slot := range r.Members {
 		m := &r.Members[slot]
 		next := Blocker{Code: code}
@@ -40,20 +40,20 @@ func (r *Record) EndClaim(code reasoncode.Code, mayRetry bool) (hadGaps bool) {
 			next = Blocker{}
 		}
 
-		if r.replaceClaimBlockers(slot, next) {
+		if r.replaceLeaseBlockers(slot, next) {
 			hadGaps = true
 			m.Postponements = (m.Postponements + 1) % MaxPostponements
 			m.PostponedBy = code
 		}
 	}
-	r.Claim = Claim{}
+	r.Lease = SyncLease{}
 	return hadGaps
 }
 
-// replaceClaimBlockers replaces the blockers that r.Claim has set in a member, and reports whether there were any.
-func (r *Record) replaceClaimBlockers(slot int, next Blocker) (found bool) {
+// replaceLeaseBlockers replaces the blockers that r.Lease has set in a member, and reports whether there were any.
+func (r *Record) replaceLeaseBlockers(slot int, next Blocker) (found bool) {
 	for _, e := range r.Entries {
-		if e.blocker(slot) == r.Claim.blocker() {
+		if e.blocker(slot) == r.Lease.blocker() {
 			found = true
 			e.setBlocker(slot, next)
 		}
