@@ -84,7 +84,7 @@ func New(opts Options) *Groups {
 	g.Supervisor = &supervise.Supervisor{Directory: g.Directory, Journal: g.journal, DesiredState: g.Desired,
 		Log: opts.Log, Outcomes: supervise.NewOutcomeCounter(opts.Metrics),
 		TaskLeases: &tasklease.Leases{Store: opts.TaskLeases, Journal: g.journal, Encrypter: opts.Encrypter,
-			Log: opts.Log, OnClaim: g.pool.ExpectFailover}}
+			Log: opts.Log, OnAcquire: g.pool.ExpectFailover}}
 	g.Statuses = &rolloutstatus.Reader{Directory: g.Directory, Journal: g.journal, History: opts.History}
 	g.Reader = &query.Reader{Directory: g.Directory, Pool: g.pool, Journal: g.journal, Supervisor: g.Supervisor,
 		Checker: checker, HealthPolicy: opts.HealthPolicy, Cache: opts.Cache}

@@ -259,7 +259,7 @@ func TestResume_WaitsForAgentsAfterPodLossAtAnyPoint(t *testing.T) {
 			time.AfterFunc(2*time.Minute, func() { w.setConnected(name, true) })
 		}
 		g := w.groups()
-		g.Supervisor.TaskLeases.OnClaim()
+		g.Supervisor.TaskLeases.OnAcquire()
 		if result, err := s.call(t.Context(), g); result.GetError() != "" || err != nil {
 			t.Errorf("got %q and %v", result.GetError(), err)
 		}
@@ -299,7 +299,7 @@ func TestAbort_DoesNotWaitForAgentOfUnchangedMember(t *testing.T) {
 		w.specs[0].ReadinessTimeout = time.Minute
 		w.specs[0].Waves = []groupspec.Wave{{Accounts: 1, Soak: 10 * time.Second}}
 		g, start := w.groups(), time.Now()
-		g.Supervisor.TaskLeases.OnClaim()
+		g.Supervisor.TaskLeases.OnAcquire()
 		time.AfterFunc(5*time.Second, func() { w.setConnected("shop-01", false) })
 		time.AfterFunc(20*time.Second, func() {
 			if _, err := g.Supervisor.Abort(t.Context(), w.specs[0].Name, "", ""); err != nil {

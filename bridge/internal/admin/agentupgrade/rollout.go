@@ -59,7 +59,7 @@ func (r *rollout) execute(parent context.Context, timeout time.Duration) error {
 	return fmt.Errorf("%w; the Deployment has image %s", cmp.Or[error](err, errConcurrentChange), image)
 }
 
-// start claims the Deployment and adds a new pod. Like every step, it can be repeated after a lost response.
+// start acquires the Deployment and adds a new pod. Like every step, it can be repeated after a lost response.
 func (r *rollout) start(ctx context.Context, s *snapshot) error {
 	switch before := r.before.deployment; {
 	case s.isOwnedBy(r.record):

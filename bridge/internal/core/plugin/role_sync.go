@@ -13,7 +13,7 @@ const roleSyncQueryTimeout = 5 * time.Second
 
 // RoleSyncs stores the Fiat role syncs that bridges delegate to plugins. It is implemented by store.Store.
 type RoleSyncs interface {
-	ClaimRoleSync(ctx context.Context) (id string, err error)
+	AcquireRoleSync(ctx context.Context) (id string, err error)
 	UpdateRoleSync(ctx context.Context, id string, isFinished bool, problem string) error
 }
 
@@ -22,7 +22,7 @@ func (s *Server) ClaimRoleSync(ctx context.Context, _ *connect.Request[clouddriv
 ) (*connect.Response[clouddriverv1.ClaimRoleSyncResponse], error) {
 	ctx, cancel := context.WithTimeout(ctx, roleSyncQueryTimeout)
 	defer cancel()
-	id, err := s.opts.RoleSyncs.ClaimRoleSync(ctx)
+	id, err := s.opts.RoleSyncs.AcquireRoleSync(ctx)
 	return responseOrUnavailable(&clouddriverv1.ClaimRoleSyncResponse{Id: id}, err)
 }
 

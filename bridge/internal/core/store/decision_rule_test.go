@@ -23,8 +23,8 @@ var routineWrites = map[string]string{
 	"it is a heartbeat or a periodic report": `AdvanceMark HeartbeatRollout LastLoss LastRestore MarkTokensUsed
 		PutBuiltInReport PutScanResult RecordBridgeHeartbeat RecordPipelinePause RecordTaskPolls RegisterBridge
 		RenewBuiltInReport RequireTaskPoll SetEncryptionKeyIDs UnregisterBridge`,
-	"it is a lease or a request that expires": `AcquireScanLease AddAgentUpgrade BlockNewAccounts ClaimRoleSync
-		ClaimTaskLeases CreateRoleSync CreateTaskLease DeleteAgentUpgrade DeleteRoleSync DisconnectAgent
+	"it is a lease or a request that expires": `AcquireRoleSync AcquireScanLease AcquireTaskLeases AddAgentUpgrade
+		BlockNewAccounts CreateRoleSync CreateTaskLease DeleteAgentUpgrade DeleteRoleSync DisconnectAgent
 		ReleaseScanLeases SaveTaskLease UnblockNewAccounts UpdateRoleSync UpdateTaskLeases`,
 	"a loop repeats the step": `AdvanceReturn ClearPendingRollback DeleteAccount EndArmoryPauses PruneAuditEntries
 		PruneChanges PruneGroupObjects PruneOperations PrunePreviousStates PruneRollouts PruneTaskLeases PruneTokens

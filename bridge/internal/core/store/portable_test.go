@@ -192,7 +192,7 @@ func testWaveClaims(t *testing.T, d *storetest.DB) {
 
 // guardedMethods matches the methods for fences, accounts, reservations, tokens, freezes, operations and the cache.
 var guardedMethods = regexp.MustCompile(`Fence|Attach|Repair|Account|Return|Token|Freeze|Cach|Row|Link|Revision|` +
-	`Claim|Reservation|Handover|Declaration|ClusterInfo|Operation|` +
+	`AcquireRoleSync|AcquireTaskLeases|Reservation|Handover|Declaration|ClusterInfo|Operation|` +
 	`PruneChanges|Marker|Orphan|TableDigests|HasTable|ExistingTables`)
 
 // expectReportedFailures fails each statement of run in turn, and each query also after its rows. It expects run to

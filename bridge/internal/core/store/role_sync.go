@@ -65,8 +65,8 @@ func (s *Store) CreateRoleSync(ctx context.Context, id string) error {
 	return err
 }
 
-// ClaimRoleSync marks a pending sync as running, and returns its ID. It returns "" if there is none.
-func (s *Store) ClaimRoleSync(ctx context.Context) (string, error) {
+// AcquireRoleSync marks a pending sync as running, and returns its ID. It returns "" if there is none.
+func (s *Store) AcquireRoleSync(ctx context.Context) (string, error) {
 	ids, err := collectStrings(s.db.QueryContext(ctx, pendingRoleSyncStmt.text, string(RoleSyncPending),
 		roleSyncTTL.Milliseconds()))
 	if err != nil || len(ids) == 0 {

@@ -10,24 +10,24 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestRoleSync_IsClaimedAndFinishedOnce(t *testing.T) {
+func TestRoleSync_IsAcquiredAndFinishedOnce(t *testing.T) {
 	d := storetest.Migrated(t)
 	s, ctx := d.Open(t), t.Context()
 	must.NoError(t, s.CreateRoleSync(ctx, "expired"))
 	d.Exec(t, "UPDATE fairlead_role_sync SET updated = 1")
 	must.NoError(t, s.CreateRoleSync(ctx, "new"))
 	var plugins sync.WaitGroup
-	claims := make([]string, 8)
-	for i := range claims {
+	acquired := make([]string, 8)
+	for i := range acquired {
 		plugins.Go(func() {
 			var err error
-			if claims[i], err = s.ClaimRoleSync(ctx); err != nil {
+			if acquired[i], err = s.AcquireRoleSync(ctx); err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	if plugins.Wait(); strings.Join(claims, "") != "new" {
-		t.Errorf("got the claims %q, want one of the new sync", claims)
+	if plugins.Wait(); strings.Join(acquired, "") != "new" {
+		t.Errorf("got the IDs %q, want one of the new sync", acquired)
 	}
 	must.NoError(t, s.UpdateRoleSync(ctx, "new", true, strings.Repeat("é", 2000)))
 	must.NoError(t, s.UpdateRoleSync(ctx, "new", false, ""))

@@ -57,8 +57,8 @@ var (
 		name: "expired tasks", indexName: "PRIMARY",
 		text: `SELECT task FROM fairlead_task_lease WHERE ` + expiredLeaseCondition + ` ORDER BY renewed LIMIT ?`,
 	}
-	claimTaskLeaseStmt = statement{
-		name: "claim task lease", indexName: "PRIMARY",
+	acquireTaskLeaseStmt = statement{
+		name: "acquire task lease", indexName: "PRIMARY",
 		text: `UPDATE fairlead_task_lease SET holder = ?, renewed = ` + nowExpression + `
  WHERE task = ? AND ` + expiredLeaseCondition,
 	}
@@ -147,28 +147,28 @@ func (s *Store) heldTasks(ctx context.Context, holder string, tasks []string) ([
 		append([]any{holder}, toArgs(tasks)...)...))
 }
 
-// ClaimTaskLeases gives a holder up to limit leases that were released or were not renewed within ttl.
-func (s *Store) ClaimTaskLeases(ctx context.Context, holder string, ttl time.Duration,
-	limit int) (claimed []TaskLease, err error) {
+// AcquireTaskLeases gives a holder up to limit leases that were released or were not renewed within ttl.
+func (s *Store) AcquireTaskLeases(ctx context.Context, holder string, ttl time.Duration,
+	limit int) (acquired []TaskLease, err error) {
 	tasks, err := collectStrings(s.db.QueryContext(ctx, expiredTasksStmt.text, ttl.Milliseconds(), limit))
 	if err != nil {
 		return nil, fmt.Errorf("cannot list expired task leases: %w", err)
 	}
 	for _, task := range tasks {
-		n, err := execRowsAffected(ctx, s.db, claimTaskLeaseStmt.text, holder, task, ttl.Milliseconds())
+		n, err := execRowsAffected(ctx, s.db, acquireTaskLeaseStmt.text, holder, task, ttl.Milliseconds())
 		if err != nil {
 			return nil, fmt.Errorf("cannot claim task %s: %w", task, err)
 		}
-		if n == 0 { // Another holder has claimed or renewed the lease.
+		if n == 0 { // Another holder has acquired or renewed the lease.
 			continue
 		}
 		found, err := s.FindTaskLease(ctx, task)
 		if err != nil {
 			return nil, err
 		}
-		claimed = append(claimed, found...)
+		acquired = append(acquired, found...)
 	}
-	return claimed, nil
+	return acquired, nil
 }
 
 // RequireTaskPoll records a poll of the given age if Orca has never polled the task.

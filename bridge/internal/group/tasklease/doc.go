@@ -7,6 +7,6 @@
 // Invariants:
 //   - A lease has at most one holder, and only that holder can replace the checkpoint.
 //   - A checkpoint is opaque, encrypted and bounded, and is deleted when its task ends.
-//   - A lease without a usable checkpoint is claimed too, so that its task fails instead of running forever.
+//   - A lease without a usable checkpoint is acquired too, so that its task fails instead of running forever.
 //   - A resumed task of a pipeline changes no member until Orca shows that the stage is still running.
 package tasklease

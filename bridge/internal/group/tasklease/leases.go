@@ -17,10 +17,10 @@ const (
 	// ResumeTimeout is how long a rollout waits for Clouddriver. Kubernetes takes more than five minutes to replace the
 	// pod of a lost node.
 	ResumeTimeout = 30 * time.Minute
-	// unclaimedTTL is how long an expired lease is kept. Orca waits for a task for one hour.
-	unclaimedTTL = 2 * time.Hour
-	// maxCheckpointBytes limits one checkpoint, and maxClaims limits the checkpoints in one response.
-	maxCheckpointBytes, maxClaims = 4 << 20, 8
+	// expiredLeaseRetention is how long an expired lease is kept. Orca waits for a task for one hour.
+	expiredLeaseRetention = 2 * time.Hour
+	// maxCheckpointBytes limits one checkpoint, and maxAcquiredTasks limits the checkpoints in one response.
+	maxCheckpointBytes, maxAcquiredTasks = 4 << 20, 8
 )
 
 // Store stores the leases. It is implemented by store.Store.
@@ -29,7 +29,7 @@ type Store interface {
 	SaveTaskLease(ctx context.Context, l store.TaskLease) (isHeld bool, err error)
 	FindTaskLease(ctx context.Context, task string) ([]store.TaskLease, error)
 	UpdateTaskLeases(ctx context.Context, u store.TaskLeaseUpdate) (renewed []string, err error)
-	ClaimTaskLeases(ctx context.Context, holder string, ttl time.Duration, limit int) ([]store.TaskLease, error)
+	AcquireTaskLeases(ctx context.Context, holder string, ttl time.Duration, limit int) ([]store.TaskLease, error)
 	RequireTaskPoll(ctx context.Context, task string, age time.Duration) error
 	PruneTaskLeases(ctx context.Context, age time.Duration) error
 }
@@ -40,8 +40,8 @@ type Leases struct {
 	Journal   *journal.Journal
 	Encrypter journal.Encrypter
 	Log       *slog.Logger
-	// OnClaim is called before a plugin gets a task.
-	OnClaim func()
+	// OnAcquire is called before a plugin gets a task.
+	OnAcquire func()
 }
 
 // Save creates or renews a lease and replaces its checkpoint.
@@ -72,19 +72,20 @@ func (l *Leases) Sync(ctx context.Context,
 	if err != nil || !m.GetClaim() {
 		return response, err
 	}
-	rows, err := l.Store.ClaimTaskLeases(ctx, m.GetHolder(), leaseTTL, maxClaims)
+	rows, err := l.Store.AcquireTaskLeases(ctx, m.GetHolder(), leaseTTL, maxAcquiredTasks)
 	for _, row := range rows {
-		claim, err := l.prepareClaim(ctx, row)
+		task, err := l.prepareAcquiredTask(ctx, row)
 		if err != nil {
 			return nil, err // The leases expire again.
 		}
-		l.OnClaim()
-		response.Claimed = append(response.Claimed, claim)
+		l.OnAcquire()
+		response.Claimed = append(response.Claimed, task)
 	}
 	return response, err
 }
 
-func (l *Leases) prepareClaim(ctx context.Context,
+// prepareAcquiredTask returns the message for an acquired lease, which the released protocol calls a claim.
+func (l *Leases) prepareAcquiredTask(ctx context.Context,
 	row store.TaskLease) (*clouddriverv1.SyncTasksResponse_Claim, error) {
 	rollouts, err := l.Journal.RolloutsByID(ctx, []string{row.RolloutID})
 	if err == nil && row.IsFromOrca { // Orca may have failed the stage before its first poll.
@@ -93,23 +94,23 @@ func (l *Leases) prepareClaim(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	claim := &clouddriverv1.SyncTasksResponse_Claim{Task: row.TaskID, Rollout: row.RolloutID,
+	task := &clouddriverv1.SyncTasksResponse_Claim{Task: row.TaskID, Rollout: row.RolloutID,
 		AgeMs: uint64(max(0, row.Age.Milliseconds())), Recorded: len(rollouts) > 0}
 	switch {
 	case len(row.EncryptedCheckpoint) == 0:
-		claim.Problem = "the operation has no checkpoint"
+		task.Problem = "the operation has no checkpoint"
 	case len(rollouts) == 0 && row.Age > ResumeTimeout,
 		len(rollouts) > 0 && rollouts[0].State == journal.StateInterrupted:
-		claim.Problem = fmt.Sprintf("it was stopped, or no Clouddriver was available for %.0f minutes",
+		task.Problem = fmt.Sprintf("it was stopped, or no Clouddriver was available for %.0f minutes",
 			ResumeTimeout.Minutes())
 	default:
 		name := store.CheckpointSecretPrefix + row.TaskID
-		if claim.Checkpoint, err = l.Encrypter.Decrypt(name, row.EncryptedCheckpoint); err != nil {
-			claim.Problem = "the checkpoint cannot be decrypted; its encryption key may have been retired"
+		if task.Checkpoint, err = l.Encrypter.Decrypt(name, row.EncryptedCheckpoint); err != nil {
+			task.Problem = "the checkpoint cannot be decrypted; its encryption key may have been retired"
 		}
 	}
 	l.Log.Info("a Clouddriver has claimed the task of a rollout", "rollout", row.RolloutID, "task", row.TaskID)
-	return claim, nil
+	return task, nil
 }
 
 // MayResume reports whether a rollout without a heartbeat must wait for Clouddriver.
@@ -121,7 +122,7 @@ func (l *Leases) MayResume(ctx context.Context, r store.Rollout) (bool, error) {
 	return len(found) > 0 && len(found[0].EncryptedCheckpoint) > 0, err
 }
 
-// EnsureLease makes a plugin claim and fail the task of an interrupted rollout that an older plugin started.
+// EnsureLease makes a plugin acquire and fail the task of an interrupted rollout that an older plugin started.
 func (l *Leases) EnsureLease(ctx context.Context, r store.Rollout) error {
 	if r.TaskID == "" {
 		return nil
@@ -129,5 +130,7 @@ func (l *Leases) EnsureLease(ctx context.Context, r store.Rollout) error {
 	return l.Store.CreateTaskLease(ctx, store.TaskLease{TaskID: r.TaskID, RolloutID: r.ID})
 }
 
-// Prune deletes the leases that no Clouddriver has claimed in time.
-func (l *Leases) Prune(ctx context.Context) error { return l.Store.PruneTaskLeases(ctx, unclaimedTTL) }
+// Prune deletes the leases that no Clouddriver has acquired in time.
+func (l *Leases) Prune(ctx context.Context) error {
+	return l.Store.PruneTaskLeases(ctx, expiredLeaseRetention)
+}

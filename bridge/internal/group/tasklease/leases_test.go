@@ -44,7 +44,7 @@ func TestLeases(t *testing.T) {
 			must.NoError(t, identity.CreateKeyFile(f.keyFile))
 			f.store = f.db.Open(t)
 			f.Leases = &Leases{Store: f.store, Encrypter: f.readKeys(), Log: slog.New(slog.DiscardHandler),
-				Journal: journal.New(f.store, f.readKeys(), "bridge", prometheus.NewRegistry()), OnClaim: func() {}}
+				Journal: journal.New(f.store, f.readKeys(), "bridge", prometheus.NewRegistry()), OnAcquire: func() {}}
 			test(f)
 		})
 	}
@@ -76,8 +76,8 @@ func (f fixture) sync(m *clouddriverv1.SyncTasksRequest) *clouddriverv1.SyncTask
 	return response
 }
 
-// claim returns nil if there is no task to claim.
-func (f fixture) claim(holder string) *clouddriverv1.SyncTasksResponse_Claim {
+// acquire returns nil if there is no task to acquire.
+func (f fixture) acquire(holder string) *clouddriverv1.SyncTasksResponse_Claim {
 	return append(f.sync(&clouddriverv1.SyncTasksRequest{Holder: holder, Claim: true}).GetClaimed(), nil)[0]
 }
 
@@ -103,34 +103,34 @@ func (f fixture) testOneHolder() {
 	f.expect("held", f.save("first", "input").GetHeld() && f.save("first", "plans").GetHeld(), true)
 	f.exceed(leaseTTL)
 	f.expect("renewed", len(f.sync(renew).GetRenewed()), 1)
-	f.expect("claim after a renewal", f.claim("second").GetTask(), "")
+	f.expect("task after a renewal", f.acquire("second").GetTask(), "")
 
 	f.exceed(leaseTTL)
-	var claimers sync.WaitGroup
-	var claims atomic.Int64
+	var plugins sync.WaitGroup
+	var acquired atomic.Int64
 	for i := range 8 {
-		claimers.Go(func() {
-			if f.claim(fmt.Sprint(i)) != nil {
-				claims.Add(1)
+		plugins.Go(func() {
+			if f.acquire(fmt.Sprint(i)) != nil {
+				acquired.Add(1)
 			}
 		})
 	}
-	claimers.Wait()
-	f.expect("claims", claims.Load(), int64(1))
+	plugins.Wait()
+	f.expect("acquired tasks", acquired.Load(), int64(1))
 	f.expect("held by the old holder", f.save("first", "outdated").GetHeld(), false)
 	f.expect("renewed by the old holder", len(f.sync(renew).GetRenewed()), 0)
 	f.sync(&clouddriverv1.SyncTasksRequest{Holder: "first", Finished: []string{"task"}})
 	f.exceed(leaseTTL)
-	f.expect("checkpoint", string(f.claim("last").GetCheckpoint()), "plans")
+	f.expect("checkpoint", string(f.acquire("last").GetCheckpoint()), "plans")
 }
 
 func (f fixture) testReleaseAndFinish() {
 	f.save("first", "plans")
 	f.sync(&clouddriverv1.SyncTasksRequest{Holder: "first", Released: []string{"task"}})
-	claim := f.claim("second")
-	f.expect("rollout", claim.GetRollout(), "r1")
-	f.expect("keeps its age", claim.GetAgeMs() >= 5000, true)
-	f.expect("recorded", claim.GetRecorded(), false)
+	task := f.acquire("second")
+	f.expect("rollout", task.GetRollout(), "r1")
+	f.expect("keeps its age", task.GetAgeMs() >= 5000, true)
+	f.expect("recorded", task.GetRecorded(), false)
 	f.sync(&clouddriverv1.SyncTasksRequest{Holder: "second", Finished: []string{"task"}})
 	f.expect("rows", f.db.CountRows(f.t, "fairlead_task_lease", "TRUE"), 0)
 }
@@ -147,7 +147,7 @@ func (f fixture) testEncryption() {
 	must.NoError(f.t, err)
 	f.Encrypter = f.readKeys()
 	f.exceed(leaseTTL)
-	f.expect("checkpoint", string(f.claim("third").GetCheckpoint()), "password")
+	f.expect("checkpoint", string(f.acquire("third").GetCheckpoint()), "password")
 }
 
 func (f fixture) testSizeLimit() {
@@ -155,7 +155,7 @@ func (f fixture) testSizeLimit() {
 	response := f.save("first", strings.Repeat("x", maxCheckpointBytes+1))
 	f.expect("held without a checkpoint", response.GetHeld() && !response.GetResumable(), true)
 	f.exceed(leaseTTL)
-	f.expect("the outdated checkpoint is gone", f.claim("second").GetProblem(), "the operation has no checkpoint")
+	f.expect("the outdated checkpoint is gone", f.acquire("second").GetProblem(), "the operation has no checkpoint")
 }
 
 func (f fixture) testTimeLimits() {
@@ -167,8 +167,8 @@ func (f fixture) testTimeLimits() {
 	}
 	f.exceed(ResumeTimeout)
 	must.NoError(f.t, f.Prune(f.t.Context()))
-	f.expect("too late to start", strings.Contains(f.claim("second").GetProblem(), "30 minutes"), true)
-	f.exceed(unclaimedTTL)
+	f.expect("too late to start", strings.Contains(f.acquire("second").GetProblem(), "30 minutes"), true)
+	f.exceed(expiredLeaseRetention)
 	must.NoError(f.t, f.Prune(f.t.Context()))
 	f.expect("rows", f.db.CountRows(f.t, "fairlead_task_lease", "TRUE"), 0)
 }
@@ -177,7 +177,7 @@ func (f fixture) testWaitsForOrca() {
 	f.save("first", "plans")
 	f.startRollout()
 	f.exceed(leaseTTL)
-	f.expect("recorded", f.claim("second").GetRecorded(), true)
+	f.expect("recorded", f.acquire("second").GetRecorded(), true)
 	signals, err := f.store.RolloutSignals(f.t.Context(), "r1")
 	must.NoError(f.t, err)
 	f.expect("paused", signals.TaskWasPolled && signals.TimeSinceLastPoll > rollout.OrcaPollTTL, true)
@@ -187,7 +187,7 @@ func (f fixture) testOlderPlugin() {
 	ctx := f.t.Context()
 	must.NoError(f.t, f.EnsureLease(ctx, f.startRollout()))
 	response, err := f.Abandon(ctx, &clouddriverv1.AbandonRolloutRequest{Rollout: "r1",
-		Reason: f.claim("new").GetProblem()})
+		Reason: f.acquire("new").GetProblem()})
 	must.NoError(f.t, err)
 	const reason = "Clouddriver stopped, and the rollout cannot be resumed: the operation has no checkpoint"
 	f.expect("error", response.GetError(), "group prod: "+reason+`

@@ -8,18 +8,18 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// takeClaimedRemovals returns the accounts whose removal this bridge has claimed, and marks them as in progress. A
-// bridge claims a removal by applying the TimerExpired event, which only one bridge can do.
-func (s *Service) takeClaimedRemovals() []store.DynamicAccount {
+// takeAcquiredRemovals returns the accounts whose removal this bridge has acquired, and marks them as in progress. A
+// bridge acquires the lease on a removal by applying the TimerExpired event, which only one bridge can do.
+func (s *Service) takeAcquiredRemovals() []store.DynamicAccount {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var list []store.DynamicAccount
-	for name, version := range s.removalClaims {
+	for name, version := range s.acquiredRemovals {
 		if row := s.rows[name]; row.Version == version && !s.removalsInProgress[name] {
 			s.removalsInProgress[name] = true
 			list = append(list, row)
 		}
-		delete(s.removalClaims, name)
+		delete(s.acquiredRemovals, name)
 	}
 	return list
 }

@@ -98,9 +98,9 @@ type Service struct {
 	resultsReadAtMillis int64
 	// hasNewAgents is set when agents connect, so that accounts that failed for lack of an agent are retried.
 	hasNewAgents bool
-	// removalClaims maps the accounts whose removal this bridge has claimed to their row version. removalsInProgress
-	// holds the accounts that this bridge is removing.
-	removalClaims      map[string]uint64
+	// acquiredRemovals maps the accounts whose removal this bridge has acquired to their row version.
+	// removalsInProgress holds the accounts that this bridge is removing.
+	acquiredRemovals   map[string]uint64
 	removalsInProgress map[string]bool
 }
 
@@ -116,7 +116,7 @@ func New(opts Options) *Service {
 		sessions:           map[string]*sessionState{},
 		unservedSince:      map[string]time.Time{},
 		assignmentResults:  map[string]map[string]store.AssignmentResult{},
-		removalClaims:      map[string]uint64{},
+		acquiredRemovals:   map[string]uint64{},
 		removalsInProgress: map[string]bool{},
 	}
 }
@@ -199,7 +199,7 @@ func (s *Service) reconcile(ctx, runCtx context.Context) (requeue bool, err erro
 		}
 		requeue = requeue || changed
 	}
-	for _, row := range s.takeClaimedRemovals() {
+	for _, row := range s.takeAcquiredRemovals() {
 		s.startRemoval(runCtx, row)
 	}
 	return requeue, s.syncAssignments(ctx)

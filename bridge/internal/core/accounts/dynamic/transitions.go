@@ -120,7 +120,7 @@ var transitions = map[State]map[EventKind]transition{
 		AccountServed:      {},
 		AssignmentRejected: {},
 		AgentsLost:         {},
-		TimerExpired:       {nextState: Deactivating, action: claimRemoval},
+		TimerExpired:       {nextState: Deactivating, action: acquireRemoval},
 		RemovalCompleted:   {},
 		RemovalFailed:      {},
 	},
@@ -134,7 +134,7 @@ var transitions = map[State]map[EventKind]transition{
 		AccountServed:      {},
 		AssignmentRejected: {},
 		AgentsLost:         {},
-		TimerExpired:       {nextState: Deactivating, action: claimRemoval},
+		TimerExpired:       {nextState: Deactivating, action: acquireRemoval},
 		RemovalCompleted:   {nextState: Inactive, action: markInactive},
 		RemovalFailed:      {nextState: Deactivating, action: recordFailure},
 	},
@@ -148,7 +148,7 @@ var transitions = map[State]map[EventKind]transition{
 		AccountServed:      {},
 		AssignmentRejected: {},
 		AgentsLost:         {},
-		TimerExpired:       {nextState: Deleting, action: claimRemoval},
+		TimerExpired:       {nextState: Deleting, action: acquireRemoval},
 		RemovalCompleted:   {nextState: stateDeleted},
 		RemovalFailed:      {nextState: DeleteFailed, action: recordFailure},
 	},
@@ -260,8 +260,8 @@ func markOrphaned(a *Account, e Event) time.Duration {
 	return OrphanTimeout
 }
 
-// claimRemoval gives one bridge RemovalTimeout to remove the account.
-func claimRemoval(*Account, Event) time.Duration { return RemovalTimeout }
+// acquireRemoval gives one bridge RemovalTimeout to remove the account.
+func acquireRemoval(*Account, Event) time.Duration { return RemovalTimeout }
 
 func markInactive(a *Account, _ Event) time.Duration {
 	a.Placement, a.Agent, a.PreviousRevision, a.FailureCount, a.FailedPlacements = "", "", 0, 0, nil

@@ -69,7 +69,7 @@ func (s *Service) applyEvent(ctx context.Context, row store.DynamicAccount, e Ev
 	if e.Kind == TimerExpired && (next.State == string(Deactivating) || next.State == string(Deleting)) &&
 		r.TimerDelay == RemovalTimeout {
 		s.mu.Lock()
-		s.removalClaims[row.Name] = row.Version + 1
+		s.acquiredRemovals[row.Name] = row.Version + 1
 		s.mu.Unlock()
 	}
 	return true, nil

@@ -17,13 +17,13 @@ import (
 // any standalone bridge.
 
 const (
-	// Plugins claim syncs and report their progress every two seconds.
-	claimTimeout, reportTimeout = 6 * time.Second, 30 * time.Second
-	resultPollInterval          = 500 * time.Millisecond
-	deleteTimeout               = 5 * time.Second
+	// Plugins acquire syncs and report their progress every two seconds.
+	acquireTimeout, reportTimeout = 6 * time.Second, 30 * time.Second
+	resultPollInterval            = 500 * time.Millisecond
+	deleteTimeout                 = 5 * time.Second
 )
 
-var errNotClaimed = errors.New("no plugin has claimed the sync")
+var errNotAcquired = errors.New("no plugin has claimed the sync")
 
 // Delegations stores the syncs that plugins run. It is implemented by store.Store.
 type Delegations interface {
@@ -42,7 +42,7 @@ func (s *Syncer) runSync(ctx context.Context) error {
 		return s.requestSync(ctx)
 	}
 	err := delegateSync(ctx, s.opts.Delegations)
-	if !errors.Is(err, errNotClaimed) {
+	if !errors.Is(err, errNotAcquired) {
 		return err
 	}
 	if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](probeErr); isUntrusted {
@@ -51,7 +51,7 @@ func (s *Syncer) runSync(ctx context.Context) error {
 	return s.requestSync(ctx) // The probe also fails before Fiat's first sync.
 }
 
-// delegateSync waits until a plugin has run a sync. It returns errNotClaimed if no plugin has started the sync.
+// delegateSync waits until a plugin has run a sync. It returns errNotAcquired if no plugin has started the sync.
 func delegateSync(ctx context.Context, delegations Delegations) error {
 	id := rand.Text()
 	defer func() {
@@ -62,7 +62,7 @@ func delegateSync(ctx context.Context, delegations Delegations) error {
 	waitCtx, cancel := context.WithTimeout(ctx, periodicSyncInterval)
 	defer cancel()
 	if err := delegations.CreateRoleSync(waitCtx, id); err != nil {
-		return errors.Join(errNotClaimed, err)
+		return errors.Join(errNotAcquired, err)
 	}
 	for backoff.Sleep(waitCtx, resultPollInterval) == nil {
 		switch r, err := delegations.FindRoleSync(waitCtx, id); {
@@ -72,8 +72,8 @@ func delegateSync(ctx context.Context, delegations Delegations) error {
 			return nil
 		case r.State == store.RoleSyncFinished:
 			return fmt.Errorf("the request from Clouddriver failed: %s", r.Problem)
-		case r.State == store.RoleSyncPending && r.Age > claimTimeout:
-			return errNotClaimed
+		case r.State == store.RoleSyncPending && r.Age > acquireTimeout:
+			return errNotAcquired
 		case r.Age > reportTimeout:
 			return errors.New("the Clouddriver that sent the request has stopped or is disconnected")
 		}

@@ -145,7 +145,7 @@ func (s *Syncer) syncIfResponsible(ctx context.Context) {
 		s.schedule.recordSuccess(start, end)
 		s.failing = false
 		s.opts.Log.Info("synced Fiat roles after account changes", "fiat", s.opts.URL, "duration", end.Sub(start))
-	case isDialError(err) || errors.Is(err, errNotClaimed):
+	case isDialError(err) || errors.Is(err, errNotAcquired):
 		s.schedule.recordUnreachable(end)
 		s.logFailure(ctx, err)
 	default:

@@ -129,7 +129,7 @@ func crashBridge(w *world, r *request) {
 	}
 }
 
-// loseClouddriver kills the pod of an owner. Another plugin claims the task, and may do so before Orca reaches it.
+// loseClouddriver kills the pod of an owner. Another plugin acquires the task, and may do so before Orca reaches it.
 func loseClouddriver(w *world, r *request) {
 	if o := r.owner; o != nil && o.m != nil {
 		outage := oneOf(w, 12*time.Second, 2*time.Minute, OrcaPollTimeout+time.Minute)
