@@ -201,12 +201,12 @@ func findOwner(list *clouddriverv1.WatchAccountsResponse, name string) clouddriv
 
 func (p *Plugin) serveInspections(ctx context.Context) {
 	for {
-		claim, err := p.client.ClaimInspection(ctx, connect.NewRequest(&clouddriverv1.ClaimInspectionRequest{}))
-		if err != nil || claim.Msg.GetInspection() == nil {
+		next, err := p.client.ClaimInspection(ctx, connect.NewRequest(&clouddriverv1.ClaimInspectionRequest{}))
+		if err != nil || next.Msg.GetInspection() == nil {
 			return
 		}
-		result := p.opts.Inspect(claim.Msg.GetInspection())
-		result.Id = claim.Msg.GetInspection().GetId()
+		result := p.opts.Inspect(next.Msg.GetInspection())
+		result.Id = next.Msg.GetInspection().GetId()
 		// Ignore errors, because the bridge reports a missing result itself.
 		_, _ = p.client.ReportInspection(ctx, connect.NewRequest(result))
 	}

@@ -16,7 +16,7 @@ func (s *Server) ClaimInspection(ctx context.Context, _ *connect.Request[clouddr
 ) (*connect.Response[clouddriverv1.ClaimInspectionResponse], error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectionCallTimeout)
 	defer cancel()
-	inspection := s.opts.Inspections.Local.Claim(ctx, s.stopping)
+	inspection := s.opts.Inspections.Local.Dequeue(ctx, s.stopping)
 	response := connect.NewResponse(&clouddriverv1.ClaimInspectionResponse{Inspection: inspection})
 	// The call can last until the shutdown, so its connection must never return to the plugin's pool.
 	response.Header().Set("Connection", "close")

@@ -166,28 +166,28 @@ func testDigests(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func testWaveClaims(t *testing.T, d *storetest.DB) {
+func testWaveAccounts(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	first, err := s.CreateWave(ctx, "ada", nil)
 	must.NoError(t, err)
 	second, err := s.CreateWave(ctx, "ada", nil)
 	must.NoError(t, err)
-	claim := func(wave uint64, action string, wantWave uint64, wantAction string) {
+	add := func(wave uint64, action string, wantWave uint64, wantAction string) {
 		t.Helper()
-		got, err := s.ClaimWaveAccount(ctx, store.WaveAccount{WaveID: wave, Account: "a", PlannedAction: action})
+		got, err := s.AddWaveAccount(ctx, store.WaveAccount{WaveID: wave, Account: "a", PlannedAction: action})
 		if err != nil || got.WaveID != wantWave || got.PlannedAction != wantAction || !got.InWave {
 			t.Errorf("got %+v, %v; want wave %d and %s", got, err, wantWave, wantAction)
 		}
 	}
 	rollBack := func() { must.NoError(t, s.PutWaveAccount(ctx, store.WaveAccount{WaveID: first, Account: "a"})) }
-	claim(first, "create", first, "create")
-	claim(first, "store", first, "create")
-	claim(second, "store", first, "create")
+	add(first, "create", first, "create")
+	add(first, "store", first, "create")
+	add(second, "store", first, "create")
 	rollBack()
-	claim(first, "activate", first, "activate")
+	add(first, "activate", first, "activate")
 	rollBack()
-	claim(second, "store", second, "store")
-	claim(first, "create", second, "store")
+	add(second, "store", second, "store")
+	add(first, "create", second, "store")
 }
 
 // guardedMethods matches the methods for fences, accounts, reservations, tokens, freezes, operations and the cache.

@@ -61,7 +61,7 @@ func TestStore_WithRealServer(t *testing.T) {
 		"a NUL byte does not fail a batch":                                  testNULInBatch,
 		"the audit search ignores the case of any letter":                   testAuditSearchIgnoresCase,
 		"digests survive foreign rows":                                      testDigests,
-		"an account is in one wave at a time":                               testWaveClaims,
+		"an account is in one wave at a time":                               testWaveAccounts,
 		"freezes expire and replace each other":                             testFreezes,
 		"desired state is stored, re-encrypted and pruned":                  testGroupObjects,
 		"previous states keep their first writer":                           testPreviousStateWriters,

@@ -72,9 +72,9 @@ func (s *Store) FindOpenWave(ctx context.Context, patterns []string) (id uint64,
 	return id, true, nil
 }
 
-// ClaimWaveAccount adds an account to a wave, and returns the account's current row. If another wave claimed the
+// AddWaveAccount adds an account to a wave, and returns the account's current row. If another wave added the
 // account first, the returned row belongs to that wave.
-func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim WaveAccount, err error) {
+func (s *Store) AddWaveAccount(ctx context.Context, a WaveAccount) (stored WaveAccount, err error) {
 	_, err = s.execDecision(ctx, `INSERT INTO fairlead_wave_account (wave, account, held, intent, prepared, revision, note, changed) VALUES (?, ?, ?, ?, ?, 0, '', `+nowExpression+`)
  `+s.pick(`ON DUPLICATE KEY UPDATE intent = IF(held IS NULL AND wave = VALUES(wave), VALUES(intent), intent), prepared = IF(held IS NULL AND wave = VALUES(wave), VALUES(prepared), prepared),
  revision = IF(held IS NULL AND wave = VALUES(wave), 0, revision), note = IF(held IS NULL AND wave = VALUES(wave), '', note), held = IF(wave = VALUES(wave), VALUES(held), held)`,
@@ -83,11 +83,11 @@ func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim Wave
 		a.WaveID, a.Account, a.Account, a.PlannedAction, a.CachingSuspended)
 	// Ignore a duplicate key. It means that the account was rolled back from this wave and now belongs to another wave.
 	if err != nil && !isDuplicateKey(err) {
-		return claim, fmt.Errorf("account %q of wave %d: %w", a.Account, a.WaveID, err)
+		return stored, fmt.Errorf("account %q of wave %d: %w", a.Account, a.WaveID, err)
 	}
 	list, err := s.queryWaveAccounts(ctx, `held = ?`, a.Account)
 	if err != nil || len(list) == 0 {
-		return claim, errors.Join(err, fmt.Errorf("account %q of wave %d was rolled back concurrently", a.Account,
+		return stored, errors.Join(err, fmt.Errorf("account %q of wave %d was rolled back concurrently", a.Account,
 			a.WaveID))
 	}
 	return list[0], nil

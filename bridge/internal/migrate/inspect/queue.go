@@ -15,8 +15,8 @@ import (
 
 const (
 	maxQueuedInspections = 512
-	// claimTimeout limits how long an inspection waits for a busy plugin.
-	claimTimeout = 10 * time.Minute
+	// dequeueTimeout limits how long an inspection waits for a busy plugin.
+	dequeueTimeout = 10 * time.Minute
 	// resultTimeout is how long a result may take after the command's own timeout.
 	resultTimeout = 10 * time.Second
 	// workerTTL covers the pause between two calls of one of the plugin's workers.
@@ -28,7 +28,7 @@ var ErrNoPlugin = errors.New("no Clouddriver is connected, or its plugin is of v
 
 // Queue passes inspections to the plugins of this bridge. The number of their workers limits the concurrency.
 type Queue struct {
-	unclaimed chan *clouddriverv1.Inspection
+	queued chan *clouddriverv1.Inspection
 
 	mu      sync.Mutex
 	results map[string]chan *clouddriverv1.InspectionResult // by ID
@@ -40,12 +40,12 @@ type Queue struct {
 // NewQueue returns an empty queue.
 func NewQueue() *Queue {
 	return &Queue{
-		unclaimed: make(chan *clouddriverv1.Inspection),
-		results:   map[string]chan *clouddriverv1.InspectionResult{},
+		queued:  make(chan *clouddriverv1.Inspection),
+		results: map[string]chan *clouddriverv1.InspectionResult{},
 	}
 }
 
-// Run waits for the result of an inspection. It returns ErrNoPlugin if this bridge has no plugin that can claim it.
+// Run waits for the result of an inspection. It returns ErrNoPlugin if this bridge has no plugin that can dequeue it.
 func (q *Queue) Run(ctx context.Context, request *clouddriverv1.Inspection) (*clouddriverv1.InspectionResult, error) {
 	inspection := proto.CloneOf(request)
 	inspection.Id = rand.Text()
@@ -54,7 +54,7 @@ func (q *Queue) Run(ctx context.Context, request *clouddriverv1.Inspection) (*cl
 		return nil, err
 	}
 	defer q.unregister(inspection.GetId())
-	if err := q.waitForClaim(ctx, inspection); err != nil {
+	if err := q.enqueue(ctx, inspection); err != nil {
 		return nil, err
 	}
 
@@ -71,15 +71,15 @@ func (q *Queue) Run(ctx context.Context, request *clouddriverv1.Inspection) (*cl
 	}
 }
 
-func (q *Queue) waitForClaim(ctx context.Context, inspection *clouddriverv1.Inspection) error {
-	deadline := time.After(claimTimeout)
+func (q *Queue) enqueue(ctx context.Context, inspection *clouddriverv1.Inspection) error {
+	deadline := time.After(dequeueTimeout)
 	for q.hasWorkers() {
 		select {
-		case q.unclaimed <- inspection:
+		case q.queued <- inspection:
 			return nil
 		case <-time.After(workerTTL):
 		case <-deadline:
-			return fmt.Errorf("the plugin was busy with other inspections for %s", claimTimeout)
+			return fmt.Errorf("the plugin was busy with other inspections for %s", dequeueTimeout)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -87,12 +87,13 @@ func (q *Queue) waitForClaim(ctx context.Context, inspection *clouddriverv1.Insp
 	return ErrNoPlugin
 }
 
-// Claim waits for an inspection. It returns nil when ctx ends or stop is closed.
-func (q *Queue) Claim(ctx context.Context, stop <-chan struct{}) *clouddriverv1.Inspection {
+// Dequeue waits for an inspection. It returns nil when ctx ends or stop is closed. The RPC keeps its released name,
+// ClaimInspection.
+func (q *Queue) Dequeue(ctx context.Context, stop <-chan struct{}) *clouddriverv1.Inspection {
 	q.addWorkers(1)
 	defer q.addWorkers(-1)
 	select {
-	case inspection := <-q.unclaimed:
+	case inspection := <-q.queued:
 		return inspection
 	case <-ctx.Done():
 		return nil

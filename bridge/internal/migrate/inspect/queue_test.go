@@ -11,7 +11,7 @@ import (
 func TestQueue_FailsEveryInspectionWhenPluginStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		queue := NewQueue()
-		go queue.Claim(t.Context(), nil) // The worker never reports a result.
+		go queue.Dequeue(t.Context(), nil) // The worker never reports a result.
 		synctest.Wait()
 
 		errs := make(chan error)
@@ -21,7 +21,7 @@ func TestQueue_FailsEveryInspectionWhenPluginStops(t *testing.T) {
 				errs <- err
 			}()
 		}
-		for _, name := range []string{"excess", "claimed"} {
+		for _, name := range []string{"excess", "dequeued"} {
 			if err := <-errs; err == nil || errors.Is(err, ErrNoPlugin) {
 				t.Errorf("the %s inspection: got %v, want its own error", name, err)
 			}

@@ -120,7 +120,7 @@ func (s *Service) replaceAccount(ctx context.Context, user User, id uint64, step
 		return failedResult(step.Name, reasoncode.PermissionDenied,
 			"replacing an account with an agent's own credentials requires the operator role"), nil
 	}
-	record, err := s.opts.Store.ClaimWaveAccount(ctx,
+	record, err := s.opts.Store.AddWaveAccount(ctx,
 		store.WaveAccount{WaveID: id, Account: step.Name, PlannedAction: intentReplace})
 	if err != nil {
 		return Result{}, err

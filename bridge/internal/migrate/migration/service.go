@@ -270,7 +270,7 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 	if step.intent == intentStartCaching {
 		return s.startCaching(ctx, step)
 	}
-	record, err := s.opts.Store.ClaimWaveAccount(ctx, store.WaveAccount{
+	record, err := s.opts.Store.AddWaveAccount(ctx, store.WaveAccount{
 		WaveID:           id,
 		Account:          step.Name,
 		PlannedAction:    step.intent,

@@ -166,7 +166,7 @@ func testInspection(t *testing.T, f fleet) {
 
 	client := f.clientOf("down", "malformed", "unlisted", "old", "idle", "caching")
 	runInBackground(t, func(ctx context.Context) error {
-		id := f.queue.Claim(ctx, nil).GetId()
+		id := f.queue.Dequeue(ctx, nil).GetId()
 		client.CompleteInspection(ctx, &clouddriverv1.InspectionResult{Id: id, ExitCode: 7})
 		return nil
 	})

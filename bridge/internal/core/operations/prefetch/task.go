@@ -33,7 +33,7 @@ func (t *Task) Read(ctx context.Context, op *linkv1.Operation, prepare PrepareFu
 	if !ok {
 		return nil
 	}
-	read := t.claim(ref)
+	read := t.recordRequest(ref)
 	if read == nil {
 		return nil
 	}
@@ -68,8 +68,8 @@ func (t *Task) ExpectAgain(op *linkv1.Operation) {
 	}
 }
 
-// claim records a request and returns its expected read. It returns nil if a prefetch cannot save a round trip.
-func (t *Task) claim(ref kube.Ref) *expectedRead {
+// recordRequest records a request and returns its expected read. It returns nil if a prefetch cannot save a round trip.
+func (t *Task) recordRequest(ref kube.Ref) *expectedRead {
 	t.prefetcher.mu.Lock()
 	defer t.prefetcher.mu.Unlock()
 	read := t.matchLocked(ref)
