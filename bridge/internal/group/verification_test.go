@@ -91,7 +91,7 @@ func TestVerification_RunsInEveryMemberWithAnyStrategy(t *testing.T) {
 			expectText(t, w.storedSummary(s), `"reasonCode":"Verified"`)
 			stored := w.storedSummary(s) + string(w.journal[s.id].EncryptedDetail)
 			if strings.Contains(stored, "smoke") || len(w.desired) != 1 {
-				t.Errorf("the Job is in the diff, the claims or the %d desired objects: %s", len(w.desired), stored)
+				t.Errorf("the Job is in the diff, the write set or the %d desired objects: %s", len(w.desired), stored)
 			}
 		})
 	}

@@ -70,7 +70,7 @@ func (c *coordinator) predictSync(ctx context.Context) (res executionResult, err
 		return res, err
 	}
 	if admitted {
-		older, err := c.sequencer.findOlderRollouts(ctx, m.State().ParticipantNames(), c.tracker.claimedObjects())
+		older, err := c.sequencer.findOlderRollouts(ctx, m.State().ParticipantNames(), c.tracker.writeSet())
 		if err != nil {
 			return res, err
 		}

@@ -53,7 +53,7 @@ func (d *Deployer) newCoordinator(ctx context.Context, r rolloutRequest) *coordi
 // resetPhases discards what the phases have found out, and gives each phase the dependencies that it needs.
 func (c *coordinator) resetPhases(caller call.Caller) {
 	t := &tracker{plans: c.Plans, failedObjectByMember: map[string]string{}, detail: journal.Detail{
-		ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{},
+		WriteSet: map[string]string{}, DeletedObjects: map[string]bool{},
 		Members: map[string]*history.MemberDetail{},
 		Values:  c.Values, AutoRollback: c.Spec.AutoRollback, Caller: caller, Selection: c.selection,
 	}}
@@ -136,10 +136,10 @@ func (c *coordinator) prepareMachine(ctx context.Context) (m *rollout.Machine, n
 	if err != nil || len(members) == 0 && problem.ReasonCode == "" {
 		return nil, notes, err
 	}
-	// Record the objects that the rollout changes (its claims) now, so that the journal lists them even if the rollout
-	// is rejected before its dry run.
+	// Record the objects that the rollout changes (its write set) now, so that the journal lists them even if the
+	// rollout is rejected before its dry run.
 	for _, account := range members {
-		c.tracker.recordClaims(account.Name, c.tracker.memberDetail(account.Name))
+		c.tracker.recordWrites(account.Name, c.tracker.memberDetail(account.Name))
 	}
 	c.tracker.detail.KeepsPodTemplates = c.keepsPodTemplates()
 	if m = c.newMachine(ctx, members); problem.ReasonCode != "" {
@@ -235,12 +235,12 @@ func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionR
 		return c.start(ctx)
 	}
 	detail := &c.tracker.detail
-	claims, deleted, members := detail.ClaimedObjects, detail.DeletedObjects, detail.Members
-	maps.Copy(claims, r.Detail.ClaimedObjects)
+	writeSet, deleted, members := detail.WriteSet, detail.DeletedObjects, detail.Members
+	maps.Copy(writeSet, r.Detail.WriteSet)
 	maps.Copy(deleted, r.Detail.DeletedObjects)
 	maps.Copy(members, r.Detail.Members)
 	*detail = r.Detail
-	detail.ClaimedObjects, detail.DeletedObjects, detail.Members = claims, deleted, members
+	detail.WriteSet, detail.DeletedObjects, detail.Members = writeSet, deleted, members
 	if c.undo != nil && detail.UndoRevisions != nil {
 		if err := c.setUndoPlans(ctx, detail.UndoRevisions); err != nil {
 			return executionResult{}, err

@@ -23,9 +23,9 @@ import (
 )
 
 // This file orders rollouts that change the same object in the same member. No lock is needed. Each rollout first
-// commits its claims (the objects that it changes) and then reads the claims of other rollouts, so at least one of two
-// conflicting rollouts detects the conflict. If the newer rollout detects it, the newer rollout requests a stop of the
-// older rollout and waits. If the older rollout detects it, the older rollout stops before it changes anything.
+// commits its write set (the objects that it changes) and then reads the write sets of other rollouts, so at least one
+// of two conflicting rollouts detects the conflict. If the newer rollout detects it, the newer rollout requests a stop
+// of the older rollout and waits. If the older rollout detects it, the older rollout stops before it changes anything.
 //
 // A scale or a restart does not stop an older rollout, which autoRollback would revert. It cannot run next to that
 // rollout either, whose later waves would replace the replicas. It therefore waits until that rollout has ended.
@@ -43,8 +43,8 @@ type sequencer struct {
 func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.State) (stop rollout.Problem,
 	blockedBy string, err error) {
 	members := state.ParticipantNames()
-	claims := s.tracker.claimedObjects()
-	rows, err := s.journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(s.requestedAt))
+	writeSet := s.tracker.writeSet()
+	rows, err := s.journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(writeSet)), time.Since(s.requestedAt))
 	ownIndex := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == s.id })
 	if err != nil || ownIndex < 0 { // A rollout that changes no named object is not in rows, and cannot conflict.
 		return stop, "", err
@@ -54,7 +54,7 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 		if row.ID == s.id {
 			continue
 		}
-		changed, conflicts := s.findConflict(ctx, row, members, claims)
+		changed, conflicts := s.findConflict(ctx, row, members, writeSet)
 		s.tracker.recordConflictingMembers(changed)
 		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, s.id)) > 0
 		switch action := history.ActionOf(row.Verb); {
@@ -87,7 +87,8 @@ func (s sequencer) waitsFor(older store.Rollout) bool {
 	})
 }
 
-// hasOvertaken reports whether a newer rollout is running without waiting, because it has committed its claims first.
+// hasOvertaken reports whether a newer rollout is running without waiting, because it has committed its write set
+// first.
 func hasOvertaken(newer store.Rollout) bool {
 	var summary journal.Summary
 	return (&journal.Record{Row: newer}).IsRunning() && json.Unmarshal([]byte(newer.Plan), &summary) == nil &&
@@ -112,7 +113,7 @@ func syncConflictProblem(row store.Rollout) rollout.Problem {
 // returns the members that the other rollout may have changed so far. A rollout that cannot be read counts as a
 // conflict.
 func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members []string,
-	claims map[string]string) (changed []string, conflicts bool) {
+	writeSet map[string]string) (changed []string, conflicts bool) {
 	if row.Verb == store.RollbackVerb && s.action().IsRoutine() { // They write different fields.
 		return nil, false
 	}
@@ -120,7 +121,7 @@ func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members 
 	if err != nil {
 		return members, true
 	}
-	if !plan.ClaimsConflict(claims, other.Detail.ClaimedObjects) {
+	if !plan.WriteSetsConflict(writeSet, other.Detail.WriteSet) {
 		return nil, false
 	}
 	own := sets.New(members...)
@@ -164,32 +165,32 @@ func supersededReason(row store.Rollout) string {
 	return reason + ")"
 }
 
-// findOlderRollouts returns the older rollouts that conflict with the claims and may still change one of the members.
-// This rollout need not be in the journal.
+// findOlderRollouts returns the older rollouts that conflict with the write set and may still change one of the
+// members. This rollout need not be in the journal.
 func (s sequencer) findOlderRollouts(ctx context.Context, members []string,
-	claims map[string]string) ([]store.Rollout, error) {
+	writeSet map[string]string) ([]store.Rollout, error) {
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
-	rows, err := s.journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), 0)
+	rows, err := s.journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(writeSet)), 0)
 	return slices.DeleteFunc(rows, func(row store.Rollout) bool {
-		_, conflicts := s.findConflict(ctx, row, members, claims)
+		_, conflicts := s.findConflict(ctx, row, members, writeSet)
 		return !conflicts || row.ID == s.id || row.Age < time.Since(s.requestedAt) || !mayChangeMembers(row)
 	}), err
 }
 
 // findHistoryWriters returns the older rollouts that may still add to the history on which this rollout depends.
 func (s sequencer) findHistoryWriters(ctx context.Context) ([]store.Rollout, error) {
-	claims := map[string]string{}
+	writeSet := map[string]string{}
 	for ref := range s.nonIdempotentTargets() {
-		claims[ref.Key()] = ""
+		writeSet[ref.Key()] = ""
 	}
 	if s.undo != nil {
-		claims[s.undo.workload.Key()] = ""
+		writeSet[s.undo.workload.Key()] = ""
 	}
-	if len(claims) == 0 {
+	if len(writeSet) == 0 {
 		return nil, nil
 	}
-	older, err := s.findOlderRollouts(ctx, s.Members, claims)
+	older, err := s.findOlderRollouts(ctx, s.Members, writeSet)
 	return slices.DeleteFunc(older, s.waitsFor), err
 }
 

@@ -40,7 +40,7 @@ func (pf *preflight) dryRun(ctx context.Context, account string) rollout.Result 
 	if result.Code == rollout.Success {
 		pf.revisions.recordNewRevisions(ctx, account, changes)
 	}
-	pf.tracker.recordClaims(account, detail)
+	pf.tracker.recordWrites(account, detail)
 	if result.Code == rollout.Success {
 		result = pf.newStateRecorder(pf.client, account, false).CheckPreviousState(ctx, detail)
 	}

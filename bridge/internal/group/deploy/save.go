@@ -57,7 +57,7 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 		return signals, err
 	}
 	defer releaseSlot()
-	signals.ProgressSaveDelay = s.load.progressSaveDelay(len(a.State.Members) * len(s.tracker.claimedObjects()))
+	signals.ProgressSaveDelay = s.load.progressSaveDelay(len(a.State.Members) * len(s.tracker.writeSet()))
 	if err := s.updateDesiredState(ctx, a.State); err != nil {
 		return signals, err
 	}
@@ -116,7 +116,7 @@ func (s *saver) createJournalRow(ctx context.Context, state rollout.State) error
 	}
 	s.tracker.mu.Lock()
 	for _, key := range contents {
-		s.tracker.detail.DeletedObjects[key], s.tracker.detail.ClaimedObjects[key] = true, ""
+		s.tracker.detail.DeletedObjects[key], s.tracker.detail.WriteSet[key] = true, ""
 	}
 	s.tracker.mu.Unlock()
 	if err := s.encodeJournalRow(state); err != nil {
@@ -130,7 +130,7 @@ func (s *saver) createJournalRow(ctx context.Context, state rollout.State) error
 	if s.selection != nil {
 		otherKeys = append(otherKeys, s.selection.Key)
 	}
-	if err := s.lease.Create(ctx, s.tracker.claimedObjects(), otherKeys...); err != nil {
+	if err := s.lease.Create(ctx, s.tracker.writeSet(), otherKeys...); err != nil {
 		return err
 	}
 	s.inJournal = true
@@ -250,7 +250,7 @@ func (s *saver) newUpdate(state rollout.State) *desired.Update {
 	s.tracker.mu.Lock()
 	defer s.tracker.mu.Unlock()
 	d := s.tracker.detail
-	d.ClaimedObjects, d.DeletedObjects = maps.Clone(d.ClaimedObjects), maps.Clone(d.DeletedObjects)
+	d.WriteSet, d.DeletedObjects = maps.Clone(d.WriteSet), maps.Clone(d.DeletedObjects)
 	d.Members = maps.Clone(d.Members)
 	return &desired.Update{Set: s.Set, State: s.desiredState, RolloutID: s.id, User: s.lease.Row.User, Rollout: state,
 		Action: history.ActionOf(s.verb), Detail: d}

@@ -45,10 +45,10 @@ func (t *tracker) setMemberDetail(name string, m *history.MemberDetail) {
 	t.detail.Members[name] = m.Clone()
 }
 
-func (t *tracker) claimedObjects() map[string]string {
+func (t *tracker) writeSet() map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return maps.Clone(t.detail.ClaimedObjects)
+	return maps.Clone(t.detail.WriteSet)
 }
 
 // stepFailure returns the result for a step that failed in a member.
@@ -79,9 +79,9 @@ func (t *tracker) recordDisconnected(a member.Result) {
 	}
 }
 
-// recordClaims stores the detail of a member. It also adds the objects that the member's plan changes to the rollout's
-// claims (see plan.Plan.ClaimedObjects).
-func (t *tracker) recordClaims(account string, detail *history.MemberDetail) {
+// recordWrites stores the detail of a member. It also adds the objects that the member's plan changes to the rollout's
+// write set (see plan.Plan.WriteSet).
+func (t *tracker) recordWrites(account string, detail *history.MemberDetail) {
 	t.setMemberDetail(account, detail)
 	p := t.plans[account]
 	if p.PlanningFailed() {
@@ -89,10 +89,10 @@ func (t *tracker) recordClaims(account string, detail *history.MemberDetail) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for key, digest := range p.ClaimedObjects {
-		plan.AddClaim(t.detail.ClaimedObjects, key, digest)
+	for key, digest := range p.WriteSet {
+		plan.AddWrite(t.detail.WriteSet, key, digest)
 		if o, found := detail.Objects[key]; found {
-			plan.AddClaim(t.detail.ClaimedObjects, o.Ref.Key(), digest)
+			plan.AddWrite(t.detail.WriteSet, o.Ref.Key(), digest)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (t *tracker) recordConflictingMembers(members []string) {
 	}
 }
 
-// recordDeletions records the objects that a step deletes in the rollout's DeletedObjects and ClaimedObjects. It takes
+// recordDeletions records the objects that a step deletes in the rollout's DeletedObjects and WriteSet. It takes
 // the names from effects, the objects that the dry run reported as deleted. A delete by label selector names no objects
 // itself.
 func (t *tracker) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
@@ -130,7 +130,7 @@ func (t *tracker) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
 	for i, ref := range refs {
 		if ref.Name != "" {
 			t.detail.DeletedObjects[ref.Key()] = t.detail.DeletedObjects[ref.Key()] || i > 0
-			plan.AddClaim(t.detail.ClaimedObjects, ref.Key(), "")
+			plan.AddWrite(t.detail.WriteSet, ref.Key(), "")
 		}
 	}
 }

@@ -45,7 +45,7 @@ func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility
 		}
 		cause := OutdatedCause{Text: outdatedCause(e.Source), IsIncomplete: e.Rollback != nil || !e.Outcome.Succeeded()}
 		cause.isDeploy = e.Action == history.Deploy
-		for key := range history.ManifestKeys(e.Claims) {
+		for key := range history.ManifestKeys(e.WriteSet) {
 			if cause.Text != "" && causes[key].Text == "" && slices.Contains(keys, key) {
 				causes[key] = cause
 			}

@@ -19,7 +19,7 @@ func (s *State) Withdraw(ctx context.Context, r *journal.Record, replaced map[st
 	if !r.Detail.ObjectsMarkedOutdated {
 		return nil
 	}
-	keys := slices.Collect(maps.Keys(history.ManifestKeys(r.Detail.ClaimedObjects)))
+	keys := slices.Collect(maps.Keys(history.ManifestKeys(r.Detail.WriteSet)))
 	return s.update(ctx, r.Row.Group, keys, func(tx transaction) error {
 		for _, key := range keys {
 			if !replaced[key] || tx.releaseOf(key).RolloutID == r.Row.ID {

@@ -30,16 +30,17 @@ type Update struct {
 
 // keys returns the keys of the objects that the rollout may change.
 func (u *Update) keys() []string {
-	return slices.Sorted(maps.Keys(history.ManifestKeys(u.Detail.ClaimedObjects)))
+	return slices.Sorted(maps.Keys(history.ManifestKeys(u.Detail.WriteSet)))
 }
 
-// mayChange is false for a manifest without a namespace that is known to be in another namespace than the claim.
+// mayChange is false for a manifest without a namespace that is known to be in another namespace than the written
+// object.
 func (u *Update) mayChange(tx transaction, key string) bool {
-	if _, isClaimed := u.Detail.ClaimedObjects[key]; isClaimed || tx.releaseOf(key).LiveNamespace == nil {
+	if _, isInWriteSet := u.Detail.WriteSet[key]; isInWriteSet || tx.releaseOf(key).LiveNamespace == nil {
 		return true
 	}
-	_, isClaimed := u.Detail.ClaimedObjects[tx.resolveKey(key)]
-	return isClaimed
+	_, isInWriteSet := u.Detail.WriteSet[tx.resolveKey(key)]
+	return isInWriteSet
 }
 
 // deployedSteps returns a step for each object whose manifest belongs in the desired state, by key.

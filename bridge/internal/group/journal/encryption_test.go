@@ -10,7 +10,7 @@ import (
 
 func TestDecryptJSON_ReadsCompressedAndPlainDetail(t *testing.T) {
 	j := New(nil, plainEncrypter{}, "bridge", prometheus.NewRegistry())
-	want := Detail{ClaimedObjects: map[string]string{"web": strings.Repeat("x", 1000)}}
+	want := Detail{WriteSet: map[string]string{"web": strings.Repeat("x", 1000)}}
 	compressed, err := j.EncryptDetail("id", want)
 	if err != nil {
 		t.Fatal(err)

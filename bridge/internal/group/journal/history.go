@@ -43,13 +43,13 @@ func newSource(row store.Rollout, report *rollback.Report) *history.Source {
 
 // Event returns the rollout as an event with the given rollback, which may be nil.
 func (r *Record) Event(report *rollback.Report) *history.Event {
-	e := &history.Event{Source: newSource(r.Row, report), State: r.State, Claims: r.Detail.ClaimedObjects,
+	e := &history.Event{Source: newSource(r.Row, report), State: r.State, WriteSet: r.Detail.WriteSet,
 		Details: r.Detail.Members, Selection: r.Detail.Selection, ChangedAnything: r.ChangedAnything(),
 		ChangesManifests: r.Detail.ObjectsMarkedOutdated,
 		UndoReleasesBack: r.Detail.UndoReleasesBack, KeepsPodTemplates: r.Detail.KeepsPodTemplates,
 		IsRollbackDue: report == nil && r.Detail.AutoRollback && NeedsRollback(r.Row)}
 	if r.Summary.State == nil { // Release 0.2.0 stored the rollout.
-		e.Claims, e.Details = map[string]string{KeysOf("", r.Row.Target): ""}, nil
+		e.WriteSet, e.Details = map[string]string{KeysOf("", r.Row.Target): ""}, nil
 	}
 	return e
 }
@@ -126,12 +126,12 @@ func (j *Journal) VisitLatest(ctx context.Context, group string, objects []histo
 				if r, err = j.DecodeRecord(ctx, last); err != nil {
 					return err
 				}
-				r.Detail.ClaimedObjects = maps.Clone(open)
+				r.Detail.WriteSet = maps.Clone(open)
 			}
 			if !visit(r.Event(rollbacks[last.ID])) {
 				return nil
 			}
-			for key := range r.Detail.ClaimedObjects {
+			for key := range r.Detail.WriteSet {
 				if counts[key]++; counts[key] == depth {
 					delete(open, key)
 				}
@@ -278,7 +278,7 @@ func (j *Journal) VisitOperations(ctx context.Context, member string, since time
 
 func newOperationEvent(op store.Operation) *history.Event {
 	start := time.UnixMilli(op.Started)
-	e := &history.Event{Claims: map[string]string{}, ChangedAnything: true,
+	e := &history.Event{WriteSet: map[string]string{}, ChangedAnything: true,
 		State: rollout.State{Members: []rollout.Member{{Name: op.Account, Changed: true}}},
 		Source: &history.Source{ID: op.ID, Action: history.ActionOf(op.Verb), Outcome: rollout.Stopped,
 			StartedAt: start, EndedAt: start.Add(op.Duration),
@@ -287,7 +287,7 @@ func newOperationEvent(op store.Operation) *history.Event {
 		e.Outcome = rollout.Complete
 	}
 	for key := range strings.FieldsFuncSeq(KeysOf(op.ObjectKeys, op.Target), func(r rune) bool { return r == '\n' }) {
-		e.Claims[key] = ""
+		e.WriteSet[key] = ""
 	}
 	return e
 }

@@ -40,10 +40,10 @@ func (j *Journal) NewLease(row store.Rollout) *Lease {
 	return &Lease{Row: row, journal: j}
 }
 
-// Create inserts the row, which can then be found by the objects that it claims and by otherKeys. The row may already
+// Create inserts the row, which can then be found by its write set and by otherKeys. The row may already
 // exist, so only a following Save proves the ownership.
-func (l *Lease) Create(ctx context.Context, claims map[string]string, otherKeys ...string) error {
-	return l.journal.CreateRollout(ctx, l.Row, append(slices.Sorted(maps.Keys(claims)), otherKeys...)...)
+func (l *Lease) Create(ctx context.Context, writeSet map[string]string, otherKeys ...string) error {
+	return l.journal.CreateRollout(ctx, l.Row, append(slices.Sorted(maps.Keys(writeSet)), otherKeys...)...)
 }
 
 // TakeOver acquires an unfinished row from its previous owner, and sets the row's state.

@@ -55,8 +55,8 @@ func (j *Journal) convertLegacyRecord(ctx context.Context, r *Record) error {
 // maxLegacyRollouts limits the rollouts of release 0.2.0 that are searched, of all objects with the same name.
 const maxLegacyRollouts = 1000
 
-// visitLegacyRollouts visits the rollouts of release 0.2.0 that may include the objects. They have no claims, but each
-// ran one command.
+// visitLegacyRollouts visits the rollouts of release 0.2.0 that may include the objects. They have no write set, but
+// each ran one command.
 func (j *Journal) visitLegacyRollouts(ctx context.Context, objects []history.Object,
 	visit func(*history.Event) bool) error {
 	names, keys := sets.New[string](), sets.New[string]()

@@ -49,9 +49,10 @@ type Summary struct {
 // Detail is the JSON in the journal's "detail" column. It is encrypted, because it contains hashes of Secrets,
 // which could be used to guess their values.
 type Detail struct {
-	// ClaimedObjects is the union of the claims of all members' plans (see plan.Plan.ClaimedObjects). DeletedObjects
-	// has the key of each object that the rollout deletes, and whether a member had the object.
-	ClaimedObjects map[string]string                `json:"claims,omitempty"`
+	// WriteSet is the union of the write sets of all members' plans (see plan.Plan.WriteSet). DeletedObjects
+	// has the key of each object that the rollout deletes, and whether a member had the object. WriteSet keeps the JSON
+	// key that releases have stored.
+	WriteSet       map[string]string                `json:"claims,omitempty"`
 	DeletedObjects map[string]bool                  `json:"deleted,omitempty"`
 	Members        map[string]*history.MemberDetail `json:"members,omitempty"`
 	// NewRevisions is the set of keys of the workloads that get a new pod template in any member.

@@ -3,7 +3,7 @@
 //
 // A rollback (rollbackRun.execute) has these steps:
 //
-//	load.go     Load the previous states, and claim their objects.
+//	load.go     Load the previous states, and add their objects to the write set.
 //	order.go    Find what other rollouts and later stages need.
 //	member.go   Dry-run each member, revert what existed, await its health, and then remove what the rollout created.
 //	object.go   For each object, read it, decide, check what depends on it, and write.

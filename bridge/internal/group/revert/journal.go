@@ -26,7 +26,7 @@ func (r *rollbackRun) acquireRow(ctx context.Context) (err error) {
 	}
 	switch {
 	case r.existing == nil:
-		err = r.lease.Create(ctx, r.detail.ClaimedObjects)
+		err = r.lease.Create(ctx, r.detail.WriteSet)
 	case r.existing.IsUnfinished():
 		// Skip a save that the previous owner may have made since.
 		r.lease.Row.SaveSequence = r.existing.Row.SaveSequence + 1

@@ -15,8 +15,8 @@ import (
 
 // This file loads the previous states to which a rollback returns.
 
-// loadPreviousStates verifies that the previous states are available and that a team may revert to them, and claims the
-// objects to revert. It keeps no member's state, because all states together may not fit in memory.
+// loadPreviousStates verifies that the previous states are available and that a team may revert to them, and adds the
+// objects to revert to the write set. It keeps no member's state, because all states together may not fit in memory.
 func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 	if r.existing != nil && r.existing.Summary.Rollback.PredatesRestore() {
 		return rejectRollback(r.target, rollback.RestoreAdvice)
@@ -52,9 +52,9 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 	return nil
 }
 
-// loadMemberStates claims the objects of each pending member. It fails and returns the members without a previous
-// state, which are all of them if unavailable has a reason. It also returns the members that the caller's team may not
-// change.
+// loadMemberStates adds the objects of each pending member to the write set. It fails and returns the members without a
+// previous state, which are all of them if unavailable has a reason. It also returns the members that the caller's team
+// may not change.
 func (r *rollbackRun) loadMemberStates(ctx context.Context,
 	unavailable string) (missing, denied []rollout.Member, err error) {
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
@@ -74,17 +74,17 @@ func (r *rollbackRun) loadMemberStates(ctx context.Context,
 			missing = append(missing, rollout.Member{Name: m.Name,
 				Problem: rollout.Problem{Reason: reason, Summary: reason}})
 		}
-		r.claimObjects(changes)
+		r.addToWriteSet(changes)
 	})
 	return missing, denied, err
 }
 
-// claimObjects adds the objects that the rollback may write to its claims. The caller has locked r.mu.
-func (r *rollbackRun) claimObjects(changes []rollback.Change) {
+// addToWriteSet adds the objects that the rollback may write to its write set. The caller has locked r.mu.
+func (r *rollbackRun) addToWriteSet(changes []rollback.Change) {
 	for _, c := range changes {
 		if !c.IsAlwaysKept() && !c.Intent.IsTrafficPatch {
-			r.detail.ClaimedObjects[c.Ref.Key()] = ""
-			r.detail.ClaimedObjects[c.PlanKey] = ""
+			r.detail.WriteSet[c.Ref.Key()] = ""
+			r.detail.WriteSet[c.PlanKey] = ""
 		}
 	}
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file keeps a rollback from undoing other changes. A rollback never stops a rollout. It commits its claims and
+// This file keeps a rollback from undoing other changes. A rollback never stops a rollout. It commits its write set and
 // then reads those of other rollouts, as described in package deploy. If it finds a rollout, it leaves that rollout's
 // objects alone. If a rollout finds the rollback, that rollout stops the rollback and waits. A scale or a restart
 // runs next to a rollback instead, because they write different fields.
 
 // loadLaterChanges sets r.later. For the given waiting members, it includes the deploys through their own accounts.
 func (r *rollbackRun) loadLaterChanges(ctx context.Context, waiting ...string) (err error) {
-	scope := history.RollbackScope{Target: r.target.Event(&r.report), Claims: r.detail.ClaimedObjects,
+	scope := history.RollbackScope{Target: r.target.Event(&r.report), WriteSet: r.detail.WriteSet,
 		IsResumed: r.report.IsResumed, HasRevertedDesiredState: r.hasRevertedDesiredState()}
 	scope.Target.Age += time.Since(r.startedAt)
 	if r.existing != nil {

@@ -72,7 +72,7 @@ func (rv *Reverter) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 	r := &rollbackRun{rollbackRequest: req, Options: &rv.Options,
 		rollbacksByOutcome: rv.rollbacksByOutcome, target: target, existing: existing, startedAt: time.Now(),
 		interrupted: map[string]bool{},
-		detail:      journal.Detail{Caller: target.Detail.Caller, ClaimedObjects: map[string]string{}},
+		detail:      journal.Detail{Caller: target.Detail.Caller, WriteSet: map[string]string{}},
 		report: rollback.Report{RolloutID: target.Row.ID, State: rollback.Running, IsAutomatic: !req.isManual,
 			IsDryRun: req.DryRun}}
 	r.report.WaitLimit = r.rowAge() + rollback.WaitTimeout
@@ -183,7 +183,7 @@ func (r *rollbackRun) updatePendingMember(i int, fn func(m *rollback.MemberResul
 
 // execute runs the rollback to its end. An error means that the rollback can be resumed.
 func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
-	// Look for other rollouts before the claims are committed too, so that a running rollout does not stop the whole
+	// Look for other rollouts before the write set is committed too, so that a running rollout does not stop the whole
 	// rollback because of the members that the rollback leaves to it.
 	if err := r.checkOtherRollouts(ctx); err != nil {
 		return nil, err

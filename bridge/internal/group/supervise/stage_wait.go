@@ -91,7 +91,7 @@ func (w *StageWait) FindFailedJob() (account string, job kube.Ref) {
 		return "", job
 	}
 	for _, m := range w.State.Members {
-		for key := range w.Detail.ClaimedObjects {
+		for key := range w.Detail.WriteSet {
 			t, _ := w.Detail.Members[m.Name].FindObject(key)
 			if t.FingerprintAfter != nil && m.Phase == rollout.Failed && !m.IsTransient() {
 				return m.Name, t.Ref

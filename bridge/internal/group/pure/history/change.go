@@ -15,7 +15,8 @@ type Change struct {
 	*Source
 	TrackedObject
 	Member rollout.Member
-	// Key is the key of the object, or of its deleted container, in the event's plan. Digest is the value of its claim.
+	// Key is the key of the object, or of its deleted container, in the event's plan. Digest is its value in the write
+	// set.
 	Key, Digest string
 	// IsWritten is true if the event, or an earlier attempt that it continues, may have written the object.
 	IsWritten bool
@@ -36,7 +37,7 @@ func (c Change) HasSucceeded() bool {
 	return c.Outcome.Succeeded() && c.Member.Phase != rollout.Failed
 }
 
-// hasManifestDigest reports whether the claim identifies a manifest, which that of a patch or a delete does not.
+// hasManifestDigest reports whether the digest identifies a manifest, which that of a patch or a delete does not.
 func (c Change) hasManifestDigest() bool { return c.Digest != "" }
 
 func (c Change) mayHaveNewTemplate() bool {
@@ -79,7 +80,7 @@ func (e *Event) Change(member string, o Object) (Change, bool) {
 		TrackedObject: e.detail(member).Objects[key],
 		Member:        m,
 		Key:           key,
-		Digest:        e.Claims[key],
+		Digest:        e.WriteSet[key],
 		IsWritten:     e.mayHaveWritten(m, key),
 		IsRolledBack:  isReverted || e.rollbacks[member].IsRestored(),
 		IsReverted:    isReverted,
@@ -96,7 +97,7 @@ func (e *Event) findKey(member string, o Object) (key string, isAmbiguous, found
 		}
 	}
 	if e.Details != nil {
-		return "", false, false // An event with details has complete claims.
+		return "", false, false // An event with details has a complete write set.
 	}
 
 	for _, key := range keys {
@@ -112,7 +113,7 @@ func (e *Event) mayHaveWritten(m rollout.Member, key string) bool {
 	detail := e.detail(m.Name)
 	_, isTracked := detail.Objects[key]
 	if e.Action == Sync && !isTracked {
-		return false // The claims of a sync do not show what it wrote, because each member has its own plan.
+		return false // The write set of a sync does not show what it wrote, because each member has its own plan.
 	}
 	if m.Changed {
 		return true

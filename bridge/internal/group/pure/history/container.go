@@ -38,11 +38,11 @@ func (e *Event) findContainerKey(o Object) (key string, isAmbiguous, found bool)
 		}
 	}
 	if e.Details != nil {
-		return "", false, false // An event with details has complete claims.
+		return "", false, false // An event with details has a complete write set.
 	}
 
 	for _, container := range o.Containers() {
-		for key := range e.Claims {
+		for key := range e.WriteSet {
 			if mayNameContainer(RefOf(key), container) {
 				return key, true, true
 			}

@@ -56,10 +56,10 @@ func (s *Source) succeededWithoutRollback() bool { return s.Outcome.Succeeded() 
 type Event struct {
 	*Source
 	State rollout.State
-	// Claims is the union of all members' plan.Plan.ClaimedObjects, with their resolved keys.
-	Claims map[string]string
+	// WriteSet is the union of all members' plan.Plan.WriteSet, with their resolved keys.
+	WriteSet map[string]string
 	// Details is nil if the event has no fingerprints: it is an operation or a rollout of release 0.2.0, or its
-	// encryption key was retired. Its claims can then be incomplete.
+	// encryption key was retired. Its write set can then be incomplete.
 	Details map[string]*MemberDetail
 	// Selection is nil unless the event had a dynamic target.
 	Selection *Selection
@@ -74,7 +74,7 @@ type Event struct {
 	// IsRollbackDue is true if an automatic rollback has yet to start.
 	IsRollbackDue bool
 
-	// planKeys has the claims by object name, without the keys that only resolve a default namespace.
+	// planKeys has the write set by object name, without the keys that only resolve a default namespace.
 	planKeys  map[string][]string
 	members   map[string]rollout.Member
 	rollbacks map[string]rollback.MemberResult
@@ -129,7 +129,7 @@ func (e *Event) indexPlanKeys() {
 	}
 
 	e.planKeys = map[string][]string{}
-	for _, key := range slices.Sorted(maps.Keys(e.Claims)) {
+	for _, key := range slices.Sorted(maps.Keys(e.WriteSet)) {
 		if isResolved[key] && !isPlanned[key] {
 			continue // The key is a planned object in the default namespace of one member, not a further object.
 		}
@@ -166,8 +166,8 @@ func (e *Event) AffectedMembers() (names []string) {
 // ChangesVersionOf reports whether the event changes any version of a versioned object.
 func (e *Event) ChangesVersionOf(key string) bool {
 	unversioned := Object{Ref: parseKey(WithoutVersion(key))}
-	for claim := range e.Claims {
-		if base := WithoutVersion(claim); base != claim && (Object{Ref: parseKey(base)}).mayBe(unversioned) {
+	for written := range e.WriteSet {
+		if base := WithoutVersion(written); base != written && (Object{Ref: parseKey(base)}).mayBe(unversioned) {
 			return true
 		}
 	}

@@ -16,10 +16,10 @@ func deployment(namespace string) kube.Ref {
 
 // newEvent returns a successful deploy to the members a and b.
 func newEvent(keys ...string) *Event {
-	e := &Event{Source: &Source{Action: Deploy, Outcome: rollout.Complete}, Claims: map[string]string{},
+	e := &Event{Source: &Source{Action: Deploy, Outcome: rollout.Complete}, WriteSet: map[string]string{},
 		State: rollout.State{Members: []rollout.Member{{Name: "a", Changed: true}, {Name: "b", Changed: true}}}}
 	for _, key := range keys {
-		e.Claims[key] = ""
+		e.WriteSet[key] = ""
 	}
 	return e
 }
@@ -99,8 +99,8 @@ func TestChange_IgnoresNamespaceOfClusterScopedObject(t *testing.T) {
 
 func TestLaterChanges_CountsOlderRolloutOnlyForSameManifest(t *testing.T) {
 	older, target := newEvent(), newEvent()
-	older.Claims = map[string]string{"namespace//n": "same", "deployment/n/web": "1"}
-	target.Claims = map[string]string{"namespace//n": "same", "deployment/n/web": "2"}
+	older.WriteSet = map[string]string{"namespace//n": "same", "deployment/n/web": "1"}
+	target.WriteSet = map[string]string{"namespace//n": "same", "deployment/n/web": "2"}
 	older.HasStarted, target.StartedAt = true, time.Unix(1, 0)
 	later := NewLaterChanges(RollbackScope{Target: target})
 	if later.Add(older); !maps.Equal(later.ReplacedManifests, map[string]bool{"namespace//n": true}) {

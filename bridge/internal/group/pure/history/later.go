@@ -15,8 +15,8 @@ type MemberObject struct{ Member, Key string }
 // RollbackScope describes the rollback for which LaterChanges are collected.
 type RollbackScope struct {
 	Target *Event
-	// Claims has the keys of the objects that the rollback reverts.
-	Claims map[string]string
+	// WriteSet has the keys of the objects that the rollback reverts.
+	WriteSet map[string]string
 	// StartedAt is when the first run of the rollback started. It is zero during that run.
 	StartedAt time.Time
 	// IsResumed is true if the rollback has waited for members. HasRevertedDesiredState is true if an earlier run has
@@ -53,8 +53,8 @@ func NewLaterChanges(scope RollbackScope) *LaterChanges {
 		Conflicts: map[string]*Source{}, Redeploys: map[MemberObject]*Source{}, IsRedeploying: map[string]bool{},
 		IsScaled: map[MemberObject]bool{}, isRollbackDue: map[string]bool{}, keys: map[string]string{},
 		replacements: map[MemberObject]*Source{}, lastWrites: map[MemberObject]*Source{}}
-	maps.Copy(l.keys, scope.Claims)
-	maps.Copy(l.keys, scope.Target.Claims)
+	maps.Copy(l.keys, scope.WriteSet)
+	maps.Copy(l.keys, scope.Target.WriteSet)
 	scope.Target.buildIndex()
 	return l
 }
@@ -130,10 +130,10 @@ func (l *LaterChanges) Copies() map[MemberObject]*Source {
 
 // VersionedReplicaSets returns the keys of the versions of ReplicaSets that the rollback reverts.
 func (l *LaterChanges) VersionedReplicaSets() (keys []string) {
-	for key := range l.Claims {
+	for key := range l.WriteSet {
 		base := WithoutVersion(key)
-		_, isBaseClaimed := l.Target.Claims[base] // A deploy also claims the name without its version.
-		isVersioned := key != base && isBaseClaimed
+		_, hasBaseKey := l.Target.WriteSet[base] // A deploy also lists the name without its version.
+		isVersioned := key != base && hasBaseKey
 		if isVersioned && parseKey(key).HasKind("replicaSet") {
 			keys = append(keys, key)
 		}

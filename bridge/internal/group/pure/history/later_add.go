@@ -38,12 +38,12 @@ func (l *LaterChanges) onlyRepeatsTarget(e *Event) bool {
 	if e.IsUnfinished() || e.ChangedAnything {
 		return false
 	}
-	return l.Target.Outcome.Succeeded() && maps.Equal(e.Claims, l.Target.Claims)
+	return l.Target.Outcome.Succeeded() && maps.Equal(e.WriteSet, l.Target.WriteSet)
 }
 
 // conflictsWithTarget reports whether an event can still change one of the target's objects in another way.
 func (l *LaterChanges) conflictsWithTarget(e *Event) bool {
-	return e.MayContinue && e.Action.Replaces(l.Target.Action) && plan.ClaimsConflict(l.Target.Claims, e.Claims)
+	return e.MayContinue && e.Action.Replaces(l.Target.Action) && plan.WriteSetsConflict(l.Target.WriteSet, e.WriteSet)
 }
 
 // addManifests records which stored manifests an event has replaced or scaled.
@@ -56,12 +56,12 @@ func (l *LaterChanges) addManifests(e *Event) {
 	case !l.isNewer(e.Source):
 		// An older rollout can end after the target only if both have the same manifest.
 		if e.Outcome.Succeeded() {
-			maps.Copy(l.ReplacedManifests, ManifestKeys(l.claimsWithTargetManifest(e)))
+			maps.Copy(l.ReplacedManifests, ManifestKeys(l.writesOfTargetManifest(e)))
 		}
 	case e.Action.Replaces(l.Target.Action):
-		maps.Copy(l.ReplacedManifests, ManifestKeys(e.Claims))
+		maps.Copy(l.ReplacedManifests, ManifestKeys(e.WriteSet))
 	case e.Outcome.Succeeded() || e.IsUnfinished(): // The event is a scale, which is stored only if it succeeds.
-		maps.Copy(l.ScaledManifests, ManifestKeys(e.Claims))
+		maps.Copy(l.ScaledManifests, ManifestKeys(e.WriteSet))
 	}
 }
 
@@ -83,19 +83,19 @@ func (e *Event) mayHaveChangedDesiredState() bool {
 // isNewer reports whether an event started after the target.
 func (l *LaterChanges) isNewer(s *Source) bool { return s.StartedAt.After(l.Target.StartedAt) }
 
-// isTargetManifest reports whether a claim has the manifest that the target applied to the same object.
+// isTargetManifest reports whether an entry of a write set has the manifest that the target applied to the same object.
 func (l *LaterChanges) isTargetManifest(key, digest string) bool {
-	return digest != "" && digest == l.Target.Claims[key]
+	return digest != "" && digest == l.Target.WriteSet[key]
 }
 
-func (l *LaterChanges) claimsWithTargetManifest(e *Event) map[string]string {
-	claims := map[string]string{}
-	for key, digest := range e.Claims {
+func (l *LaterChanges) writesOfTargetManifest(e *Event) map[string]string {
+	writeSet := map[string]string{}
+	for key, digest := range e.WriteSet {
 		if l.isTargetManifest(key, digest) {
-			claims[key] = digest
+			writeSet[key] = digest
 		}
 	}
-	return claims
+	return writeSet
 }
 
 // addChange records what an event has done to one of the target's objects in one member.
@@ -119,7 +119,7 @@ func (l *LaterChanges) addChange(id MemberObject, e *Event, c Change) {
 
 // addRedeploy records a change that keeps the rollback from reverting an object.
 func (l *LaterChanges) addRedeploy(id MemberObject, c Change) {
-	if _, isRevertible := l.Claims[id.Key]; !isRevertible {
+	if _, isRevertible := l.WriteSet[id.Key]; !isRevertible {
 		return
 	}
 

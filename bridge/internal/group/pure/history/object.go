@@ -70,7 +70,7 @@ func isSameKind(a, b string) bool {
 	return kube.ParseKindName(a).Is(b) || kube.ParseKindName(b).Is(a)
 }
 
-// LookupKeys returns the keys under which a rollout may have claimed the object.
+// LookupKeys returns the keys under which a rollout may have the object in its write set.
 func (o Object) LookupKeys() []string {
 	return []string{kube.Ref{Kind: o.Kind, Name: o.Name}.Key(), o.ResolvedKey()}
 }
@@ -94,11 +94,11 @@ var versionSuffixPattern = regexp.MustCompile(`-v\d{3,}$`)
 // WithoutVersion returns a key without the version that Clouddriver appends to a name.
 func WithoutVersion(key string) string { return versionSuffixPattern.ReplaceAllString(key, "") }
 
-// ManifestKeys returns the keys under which the desired state may have the claimed objects. A stored manifest may not
-// have specified a namespace.
-func ManifestKeys(claims map[string]string) map[string]bool {
+// ManifestKeys returns the keys under which the desired state may have the objects of a write set. A stored manifest
+// may not have specified a namespace.
+func ManifestKeys(writeSet map[string]string) map[string]bool {
 	keys := map[string]bool{}
-	for key := range claims {
+	for key := range writeSet {
 		ref := parseKey(key)
 		keys[key] = true
 		keys[ref.Kind+"//"+ref.Name] = true

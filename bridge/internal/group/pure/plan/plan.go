@@ -23,14 +23,14 @@ type Plan struct {
 	// Clouddriver ignores.
 	Commands []*linkv1.Operation
 	Steps    []Step
-	// Verifications create the Jobs that test the change. They are not changes, so they have no claims.
+	// Verifications create the Jobs that test the change. They are not changes, so they are not in the write set.
 	Verifications []Step
 	// Digest is a hash of the commands. Two plans with the same commands have the same digest.
 	Digest string
-	// ClaimedObjects lists the objects that the plan changes. It maps the key of each object (Ref.Key) to a digest of
-	// the change. Two rollouts conflict if they claim the same key, unless both have the same non-empty digest for it.
+	// WriteSet lists the objects that the plan changes. It maps the key of each object (Ref.Key) to a digest of
+	// the change. Two rollouts conflict if they write the same key, unless both have the same non-empty digest for it.
 	// That exception is needed because many pipelines apply the same Namespace.
-	ClaimedObjects map[string]string
+	WriteSet map[string]string
 	// Template is the plan with placeholders that this plan was rendered from, or nil. In a rendered plan, only the
 	// steps have the member's values, and Commands still has the placeholders.
 	Template *Plan
@@ -105,7 +105,7 @@ func New(commands []*linkv1.Operation, seed string, caller *linkv1.Caller) (*Pla
 	if err := p.extractVerifications(seed); err != nil {
 		return nil, err
 	}
-	p.Digest, p.ClaimedObjects = hex.EncodeToString(digest.Sum(nil)[:16]), p.claimedObjects()
+	p.Digest, p.WriteSet = hex.EncodeToString(digest.Sum(nil)[:16]), p.writeSet()
 	return p, nil
 }
 
@@ -204,8 +204,8 @@ func HasPodTemplate(o kube.Object) bool {
 		o.NestedObject("spec", "workloadRef") != nil
 }
 
-func (p *Plan) claimedObjects() map[string]string {
-	claims := map[string]string{}
+func (p *Plan) writeSet() map[string]string {
+	writeSet := map[string]string{}
 	for _, step := range p.Steps {
 		if step.Ref.Name == "" || step.IsTrafficPatch {
 			continue
@@ -214,29 +214,29 @@ func (p *Plan) claimedObjects() map[string]string {
 		if step.Manifest != nil && !step.IsRecreate {
 			digest = kube.HashJSON([]any{step.Ref.Name, step.Manifest.Content()})
 		}
-		AddClaim(claims, step.Ref.Key(), digest)
-		// Also claim the unversioned name, so that a rollout of a new ReplicaSet or ConfigMap version supersedes a
+		AddWrite(writeSet, step.Ref.Key(), digest)
+		// Also add the unversioned name, so that a rollout of a new ReplicaSet or ConfigMap version supersedes a
 		// rollout of the previous version.
 		if base := step.Ref; step.Manifest.IsVersioned() {
 			base.Name, _, _ = step.Manifest.Version()
-			AddClaim(claims, base.Key(), digest)
+			AddWrite(writeSet, base.Key(), digest)
 		}
 	}
-	return claims
+	return writeSet
 }
 
-// AddClaim records in claims that a rollout changes the object with the given key (see Plan.ClaimedObjects). If claims
-// already has a different digest for key, AddClaim stores an empty digest. An empty digest conflicts with every other
+// AddWrite records in writeSet that a rollout changes the object with the given key (see Plan.WriteSet). If writeSet
+// already has a different digest for key, AddWrite stores an empty digest. An empty digest conflicts with every other
 // rollout that changes the object.
-func AddClaim(claims map[string]string, key, digest string) {
-	if existing, found := claims[key]; found && existing != digest {
+func AddWrite(writeSet map[string]string, key, digest string) {
+	if existing, found := writeSet[key]; found && existing != digest {
 		digest = ""
 	}
-	claims[key] = digest
+	writeSet[key] = digest
 }
 
-// ClaimsConflict reports whether the claims of two rollouts change the same object in different ways.
-func ClaimsConflict(a, b map[string]string) bool {
+// WriteSetsConflict reports whether the write sets of two rollouts change the same object in different ways.
+func WriteSetsConflict(a, b map[string]string) bool {
 	for key, digest := range a {
 		if other, found := b[key]; found && (digest == "" || digest != other) {
 			return true

@@ -137,7 +137,7 @@ func TestStep_Idempotent(t *testing.T) {
 	}
 }
 
-func TestConflict_ComparesClaims(t *testing.T) {
+func TestConflict_ComparesWriteSets(t *testing.T) {
 	config := func(name, value string) string {
 		return apply + manifest("v1", "ConfigMap", name, `,"data":{"a":"`+value+`"}`)
 	}
@@ -157,8 +157,8 @@ func TestConflict_ComparesClaims(t *testing.T) {
 		{version("v001"), version("v001"), false},
 		{version("v001"), version("v002"), true},
 	} {
-		a, b := planOf(t, c.a).ClaimedObjects, planOf(t, c.b).ClaimedObjects
-		if ClaimsConflict(a, b) != c.want || ClaimsConflict(b, a) != c.want {
+		a, b := planOf(t, c.a).WriteSet, planOf(t, c.b).WriteSet
+		if WriteSetsConflict(a, b) != c.want || WriteSetsConflict(b, a) != c.want {
 			t.Errorf("%s and %s: want %t", c.a, c.b, c.want)
 		}
 	}

@@ -43,12 +43,12 @@ func (r *Report) NeedsAttention() bool {
 }
 
 // Classify sets IsWaiting, AwaitsRollout and IsObsolete from the result of an attempt. isOtherRunning is true if a
-// running rollout has claimed one of the member's objects.
+// running rollout has one of the member's objects in its write set.
 func (m *MemberResult) Classify(isAutomatic, isOtherRunning bool) {
 	hasYielded := m.ReasonCode == reasoncode.Superseded || m.ReasonCode == reasoncode.RollbackStopped
-	isClaimed := func(o ObjectResult) bool { return isOtherRunning && o.ReasonCode == reasoncode.Superseded }
+	isInWriteSet := func(o ObjectResult) bool { return isOtherRunning && o.ReasonCode == reasoncode.Superseded }
 	// The newer rollout may end without replacing the change, and no user is there to retry the rollback.
-	m.AwaitsRollout = (isAutomatic || m.ResumeCount > 0) && (hasYielded || slices.ContainsFunc(m.Objects, isClaimed))
+	m.AwaitsRollout = (isAutomatic || m.ResumeCount > 0) && (hasYielded || slices.ContainsFunc(m.Objects, isInWriteSet))
 	m.IsWaiting = IsTemporary(m.ReasonCode) || m.AwaitsRollout ||
 		slices.ContainsFunc(m.Objects, func(o ObjectResult) bool { return o.ReasonCode == reasoncode.Disconnected })
 	isNewer := func(o ObjectResult) bool {

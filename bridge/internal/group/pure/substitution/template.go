@@ -35,7 +35,7 @@ type Template struct {
 	// documents has an entry for each step of source. The entry is nil if the step has no placeholders.
 	documents  []*document
 	references []string
-	claims     map[string]string
+	writeSet   map[string]string
 
 	mu sync.Mutex
 	// plans holds the rendered plans by digest, so that members with the same values share a plan.
@@ -51,7 +51,7 @@ func Parse(p *plan.Plan, spec *groupspec.Spec) (*Template, error) {
 			return nil, err
 		}
 	}
-	t := &Template{source: p, claims: maps.Clone(p.ClaimedObjects), plans: map[string]*plan.Plan{}}
+	t := &Template{source: p, writeSet: maps.Clone(p.WriteSet), plans: map[string]*plan.Plan{}}
 	for _, step := range p.AllSteps() {
 		d, err := parseStep(step)
 		if err != nil {
@@ -127,8 +127,8 @@ func validateSelector(command *linkv1.Operation) error {
 	return nil
 }
 
-// addReferences records the references of a document, and adds their definitions to the claim of its object. All
-// members then have the same claim, and two rollouts agree on it if they have the same template and the same values.
+// addReferences records the references of a document, and adds their definitions to the digest of its object. All
+// members then have the same digest, and two rollouts agree on it if they have the same template and the same values.
 func (t *Template) addReferences(d *document, spec *groupspec.Spec) {
 	definitions := map[string][]any{}
 	for _, s := range d.sites {
@@ -142,10 +142,10 @@ func (t *Template) addReferences(d *document, spec *groupspec.Spec) {
 			}
 		}
 	}
-	// A versioned object has a second claim with the same digest.
-	for key, digest := range t.source.ClaimedObjects {
-		if digest != "" && digest == t.source.ClaimedObjects[d.ref.Key()] {
-			t.claims[key] = hashJSON(digest, definitions)
+	// A versioned object has a second key with the same digest.
+	for key, digest := range t.source.WriteSet {
+		if digest != "" && digest == t.source.WriteSet[d.ref.Key()] {
+			t.writeSet[key] = hashJSON(digest, definitions)
 		}
 	}
 }
@@ -194,7 +194,7 @@ func (t *Template) Render(lookup Lookup) (*plan.Plan, error) {
 	steps, n := t.source.AllSteps(), len(t.source.Steps)
 	p := &plan.Plan{
 		Commands: t.source.Commands, Steps: steps[:n:n], Verifications: steps[n:], Digest: digest,
-		ClaimedObjects: t.claims, Template: t.source,
+		WriteSet: t.writeSet, Template: t.source,
 	}
 	size := 0
 	for i, d := range t.documents {
