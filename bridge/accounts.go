@@ -113,7 +113,7 @@ func (b *Bridge) scanOptions() scan.Options {
 	opts := scan.Options{
 		Store:            b.store,
 		DynamicAccounts:  b.dynamicAccounts,
-		ReleasedAccounts: b.accountRegistry.ReleasedOrUnlistedAccounts,
+		ReturnedAccounts: b.accountRegistry.ReturnedOrUnlistedAccounts,
 		BridgeName:       b.cfg.Name,
 		InterceptChanges: !d.Scan.WithoutInterception,
 		AllowedServers:   d.Servers,
@@ -131,7 +131,7 @@ func (b *Bridge) scanOptions() scan.Options {
 // rejections returns the declarations of accounts that the bridges reject. It omits the accounts that a user has handed
 // back to Clouddriver's built-in provider, because their rejection is intended.
 func (b *Bridge) rejections() []rejected.Account {
-	released := b.accountRegistry.ReleasedAccounts()
+	released := b.accountRegistry.ReturnedAccounts()
 	return slices.DeleteFunc(b.rejectionTracker.List(), func(r rejected.Account) bool {
 		_, isReleased := released[r.Name]
 		return isReleased

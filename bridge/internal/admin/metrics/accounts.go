@@ -60,7 +60,7 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 	m.collectDynamicAccounts(out)
 	all, _, _ := m.Registry.List()
 	collectListFailures(out, all)
-	paused, released := m.Registry.PausedAccounts(), m.Registry.ReleasedAccounts()
+	paused, released := m.Registry.PausedAccounts(), m.Registry.ReturnedAccounts()
 	states := map[string]int{"connected": 0, "stale": 0, "paused": 0, "released": len(released)}
 	counts := map[string]int{"agent_away": 0, "problem": 0, "refused": 0}
 	var list []unhealthyAccount

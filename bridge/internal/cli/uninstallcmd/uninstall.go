@@ -79,7 +79,7 @@ In polling mode, Clouddriver writes its own cache, so no step reads or deletes c
 				return removeFromHalyard(c.OutOrStdout(), halyardDir)
 			}
 			if accounts {
-				return releaseAllAccounts(c.Context(), o, c.OutOrStdout())
+				return returnAllAccounts(c.Context(), o, c.OutOrStdout())
 			}
 			database, err := uninstall.Open(file, o.Env.Lookup, slog.New(slog.DiscardHandler))
 			if err != nil {
@@ -110,8 +110,8 @@ In polling mode, Clouddriver writes its own cache, so no step reads or deletes c
 	return c
 }
 
-// releaseAllAccounts returns every account to the built-in provider.
-func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
+// returnAllAccounts returns every account to the built-in provider.
+func returnAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
 	client, err := o.Client()
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 	}
 	var active, inactive []string
 	for _, a := range list.GetAccounts() {
-		// Release only accounts in these states, because Clouddriver has no cached data for other accounts.
+		// Return only accounts in these states, because Clouddriver has no cached data for other accounts.
 		if !slices.Contains([]string{"connected", "stale", "paused"}, a.GetState()) {
 			if a.GetState() != "refused" && a.GetState() != "released" {
 				inactive = append(inactive, a.GetName())
@@ -136,8 +136,8 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 		}
 		active = append(active, a.GetName())
 	}
-	failed := releaseAccounts(ctx, client, active, isPolling, out)
-	released := len(active) - len(failed)
+	failed := returnAccounts(ctx, client, active, isPolling, out)
+	returned := len(active) - len(failed)
 	// Restore the kubeconfigs of inactive accounts in Clouddriver's account storage, where "account seal" may have
 	// replaced them with a reference to Fairlead's copy. Accounts that have no such reference do not count as failures.
 	for batch := range slices.Chunk(inactive, 1000) {
@@ -157,8 +157,8 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 		}
 	}
 	if len(failed) > 0 {
-		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n", english.Pluralize(released, "account"),
-			len(failed))
+		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n",
+			english.Pluralize(returned, "account"), len(failed))
 		return errors.Join(failed...)
 	}
 	next := "fairlead uninstall --tables --yes"
@@ -167,7 +167,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 		fmt.Fprint(out, pollingNotice)
 	}
 	fmt.Fprintf(out, "Released %s. Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n  %s\n",
-		english.Pluralize(released, "account"), next)
+		english.Pluralize(returned, "account"), next)
 	return nil
 }
 

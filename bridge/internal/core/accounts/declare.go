@@ -50,7 +50,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 				d.GetName())
 		}
 		if reason == "" {
-			reason = r.checkNotReleased(d.GetName())
+			reason = r.checkNotReturned(d.GetName())
 		}
 		if reason == "" && d.GetDynamic() != 0 && dynamicAccounts != nil {
 			var err error

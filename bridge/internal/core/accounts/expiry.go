@@ -129,8 +129,8 @@ func (r *Registry) expiredAccounts(now time.Time) []string {
 func (r *Registry) disconnectedAccounts() map[string]time.Time {
 	disconnected := map[string]time.Time{}
 	for name, a := range r.accounts {
-		_, isReleased := r.releasedAt[name]
-		if !isReleased && !r.removalsInProgress[name] && !r.accountWithSessions(a).IsConnected() {
+		_, isReturned := r.returnedAt[name]
+		if !isReturned && !r.removalsInProgress[name] && !r.accountWithSessions(a).IsConnected() {
 			disconnected[name] = r.disconnectedSince(a)
 		}
 	}

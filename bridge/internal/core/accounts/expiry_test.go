@@ -55,7 +55,7 @@ func TestExpiredAccounts_HonorsRemoveAfter(t *testing.T) {
 			}
 			r.accounts[name] = a
 		}
-		r.releasedAt["released"] = now
+		r.returnedAt["released"] = now
 		return r, d
 	}
 	for removeAfter, want := range map[time.Duration][]string{0: nil, 24 * time.Hour: {"long-gone"},

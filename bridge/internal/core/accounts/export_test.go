@@ -10,7 +10,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// ResumeRemovals runs one pass over the removals and releases that another bridge left unfinished.
+// ResumeRemovals runs one pass over the returns and removals that another bridge left unfinished.
 func (r *Registry) ResumeRemovals(ctx context.Context) error { return r.resumeRemovals(ctx) }
 
 // Directory returns the registry's directory.

@@ -44,9 +44,9 @@ func (r *Registry) ListChanges(revision uint64) Listing {
 	return listing
 }
 
-// isDepartingLocked reports whether ReleasedOrUnlistedAccounts has an account. The caller must hold r.mu.
+// isDepartingLocked reports whether ReturnedOrUnlistedAccounts has an account. The caller must hold r.mu.
 func (r *Registry) isDepartingLocked(name string) bool {
-	if _, isReleased := r.releasedAt[name]; isReleased {
+	if _, isReturned := r.returnedAt[name]; isReturned {
 		return true
 	}
 	accountReturn, isReturning := r.returns[name]

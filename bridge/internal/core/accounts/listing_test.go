@@ -19,7 +19,7 @@ func TestListChanges_ReturnsOnlyChangedAccounts(t *testing.T) {
 			put("a", fmt.Sprint(i))
 		}
 	}
-	release := func() { r.setReleasedAccounts(map[string]int64{"a": 1}) }
+	markReturned := func() { r.setReturnedAccounts(map[string]int64{"a": 1}) }
 
 	var revision uint64
 	for _, step := range []struct {
@@ -35,7 +35,7 @@ func TestListChanges_ReturnsOnlyChangedAccounts(t *testing.T) {
 		{"edit", func() { put("b", "production") }, false, []string{"b"}, nil},
 		{"reload", r.NotifyChanged, true, []string{"a", "b"}, nil},
 		{"removal", func() { r.deleteEntry("b") }, false, nil, []string{"b"}},
-		{"release", release, true, nil, []string{"a"}},
+		{"return", markReturned, true, nil, []string{"a"}},
 	} {
 		step.change()
 		got := r.ListChanges(revision)

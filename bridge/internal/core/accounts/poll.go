@@ -95,10 +95,10 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	}
 	r.mu.Unlock()
 
-	var releases map[string]int64
+	var returned map[string]int64
 	r.cursor.Recheck(r.unconfirmed.Take())
 	err = r.opts.Store.ApplyChanges(ctx, &r.cursor, func(changes store.Changes) (err error) {
-		releases, err = r.reload(ctx, changes, suspensions.ReleasedAt, writesBefore)
+		returned, err = r.reload(ctx, changes, suspensions.ReturnedAt, writesBefore)
 		return err
 	})
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.setReturns(suspensions.Returns)
-	r.setReleasedAccounts(releases)
+	r.setReturnedAccounts(returned)
 	if r.writeSeq == writesBefore {
 		r.pausedAt = millisToTimes(suspensions.PausedAt)
 		r.waitingForArmory = millisToTimes(suspensions.WaitingForArmory)
@@ -121,11 +121,11 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	return nil
 }
 
-// resumeRemovals completes removals and releases that their bridge left unfinished. If other bridges are running, one
+// resumeRemovals completes returns and removals that their bridge left unfinished. If other bridges are running, one
 // of them may still be working on a removal. In that case, resumeRemovals completes only the removals that were also
 // unfinished in its previous run.
 func (r *Registry) resumeRemovals(ctx context.Context) error {
-	// The check below needs the current bridges and released accounts.
+	// The check below needs the current bridges and returned accounts.
 	if err := errors.Join(r.opts.Directory.Refresh(ctx), r.poll(ctx)); err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (r *Registry) resumeRemovals(ctx context.Context) error {
 	r.unfinishedRemovals = map[string]bool{}
 	var due []string
 	leaving := maps.Clone(r.removingRows)
-	for name := range r.releasedAt {
+	for name := range r.returnedAt {
 		if r.accounts[name] != nil {
 			leaving[name] = true
 		}
@@ -152,20 +152,20 @@ func (r *Registry) resumeRemovals(ctx context.Context) error {
 	return forEach(ctx, due, r.finishRemoval)
 }
 
-// finishRemoval completes a removal or a release, unless the account has since been declared again or resumed.
+// finishRemoval completes a removal or a return, unless the account has since been declared again or resumed.
 func (r *Registry) finishRemoval(ctx context.Context, name string) error {
 	needsReturn, err := r.needsReturn(ctx, name)
 	if err != nil {
 		return err
 	}
-	if r.Has(name) && !r.IsReleased(name) {
+	if r.Has(name) && !r.IsReturned(name) {
 		return nil
 	}
 	if !r.Has(name) && r.returnOf(name).Phase != "" {
 		return nil // The return deletes its own tombstone.
 	}
-	if needsReturn { // An older bridge started the release.
-		return r.opts.Store.BeginReturn(ctx, name, store.CauseRelease)
+	if needsReturn { // An older bridge started the return.
+		return r.opts.Store.BeginReturn(ctx, name, store.CauseExplicitReturn)
 	}
 	rows, err := r.opts.Store.Accounts(ctx, []string{name})
 	if err != nil || len(rows) == 0 {

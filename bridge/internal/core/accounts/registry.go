@@ -60,8 +60,8 @@ type Registry struct {
 	writeSeq uint64
 	// removingRows holds the accounts whose rows are marked as being removed, as of the last poll.
 	removingRows map[string]bool
-	// releasedAt holds the time at which each released account was handed back to Clouddriver's built-in provider.
-	releasedAt map[string]time.Time
+	// returnedAt holds the time at which each account was returned to Clouddriver's built-in provider.
+	returnedAt map[string]time.Time
 	// returns holds the returns by account, as of the last poll.
 	returns map[string]store.AccountReturn
 	// pausedAt maps the accounts whose caching is paused to the start of the pause.
@@ -73,7 +73,7 @@ type Registry struct {
 	clusterConflicts map[clusterConflictKey]*clusterConflict
 	// removalsInProgress holds the accounts that this bridge is removing.
 	removalsInProgress map[string]bool
-	// unfinishedRemovals holds the accounts that another bridge had started to remove or release, and had not finished,
+	// unfinishedRemovals holds the accounts that another bridge had started to remove or return, and had not finished,
 	// when resumeRemovals last ran.
 	unfinishedRemovals map[string]bool
 	// tombstones holds the removal time of each removed account whose database row still exists. See purgeTombstones.
@@ -98,7 +98,7 @@ func New(opts Options) *Registry {
 		changed:            make(chan struct{}),
 		removalsInProgress: map[string]bool{},
 		tombstones:         map[string]time.Time{},
-		releasedAt:         map[string]time.Time{},
+		returnedAt:         map[string]time.Time{},
 		pausedAt:           map[string]time.Time{},
 		waitingForArmory:   map[string]time.Time{},
 		clusterConflicts:   map[clusterConflictKey]*clusterConflict{},
@@ -144,7 +144,7 @@ func (r *Registry) Changed() <-chan struct{} {
 	return r.changed
 }
 
-// TakeChangedNames returns the accounts that were added, changed, removed, released or resumed since the last call.
+// TakeChangedNames returns the accounts that were added, changed, removed, returned or resumed since the last call.
 // Only the session service may call it.
 func (r *Registry) TakeChangedNames() []string { return r.changedNames.Take() }
 

@@ -330,7 +330,7 @@ func testRemovalByLiveBridge(t *testing.T, d *storetest.DB) {
 		Log: slog.New(slog.DiscardHandler)})
 	declare(t, one, prefixScope{""}, "a", "b", "c")
 	for name, finish := range map[string]func(context.Context, string) (int, bool, error){"a": one.Remove,
-		"b": one.Remove, "c": one.Release} {
+		"b": one.Remove, "c": one.Return} {
 		if _, _, err := finish(t.Context(), name); !errors.Is(err, failing.err) {
 			t.Fatal(err)
 		}
@@ -456,7 +456,7 @@ func testStatementFailures(t *testing.T, d *storetest.DB) {
 	for method, call := range map[string]func(name string) (any, error){
 		"Declare":            func(name string) (any, error) { return declareName(name + "-new") },
 		"Remove":             func(name string) (any, error) { return withoutCount(r.Remove(ctx, name)) },
-		"Release":            func(name string) (any, error) { return withoutCount(r.Release(ctx, name)) },
+		"Return":             func(name string) (any, error) { return withoutCount(r.Return(ctx, name)) },
 		"RemoveUnlessShared": func(name string) (any, error) { return r.RemoveUnlessShared(ctx, name) },
 		"CheckRemoval":       func(name string) (any, error) { return r.CheckRemoval(ctx, name) },
 		"CheckAgentRemoval":  func(name string) (any, error) { return r.CheckAgentRemoval(ctx, name, owner.key) },

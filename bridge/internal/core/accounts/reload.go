@@ -24,9 +24,9 @@ type accountDiff struct {
 
 func (d accountDiff) isEmpty() bool { return len(d.outdated)+len(d.removing)+len(d.missing) == 0 }
 
-// reload updates the changed accounts from the database, and returns the released accounts. releasesBefore and
-// writesBefore are the released accounts and r.writeSeq when the poll started. The caller must hold r.pollMu.
-func (r *Registry) reload(ctx context.Context, changes store.Changes, releasesBefore map[string]int64,
+// reload updates the changed accounts from the database, and lists the returned accounts. returnedBefore and
+// writesBefore are the returned accounts and r.writeSeq when the poll started. The caller must hold r.pollMu.
+func (r *Registry) reload(ctx context.Context, changes store.Changes, returnedBefore map[string]int64,
 	writesBefore uint64) (map[string]int64, error) {
 	requestedAt := time.Now()
 	headers, err := r.opts.Store.ChangedAccounts(ctx, changes)
@@ -35,11 +35,11 @@ func (r *Registry) reload(ctx context.Context, changes store.Changes, releasesBe
 	}
 	diff := r.applyHeaders(changes, headers, requestedAt)
 	if diff.isEmpty() && r.IsComplete() {
-		return releasesBefore, nil
+		return returnedBefore, nil
 	}
 
-	// Read the releases after the accounts, so that a released account is not mistaken for a removed account.
-	releases, err := r.opts.Store.ReleasedAccounts(ctx)
+	// Read the returned accounts after the accounts, so that a returned account is not mistaken for a removed account.
+	returned, err := r.opts.Store.ReturnedAccounts(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func (r *Registry) reload(ctx context.Context, changes store.Changes, releasesBe
 		}
 	}
 	for _, name := range diff.removing {
-		_, isReleased := releases[name] // Agents continue to declare a released account.
-		if !isReleased && r.hasEntryFrom(name, writesBefore) {
+		_, isReturned := returned[name] // Agents continue to declare a returned account.
+		if !isReturned && r.hasEntryFrom(name, writesBefore) {
 			r.notifyRemovalListener(name)
 		}
 	}
@@ -66,7 +66,7 @@ func (r *Registry) reload(ctx context.Context, changes store.Changes, releasesBe
 			r.applyRow(row)
 		}
 	}
-	return releases, nil
+	return returned, nil
 }
 
 // applyHeaders updates the last-seen times and r.removingRows, and returns the remaining differences.

@@ -26,7 +26,7 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 	return r.removeImmediately(ctx, name)
 }
 
-// CheckRemoval returns the reason why a user must not remove or release an account now, or "". Removing an account that
+// CheckRemoval returns the reason why a user must not remove or return an account now, or "". Removing an account that
 // is bound to an agent's key would give the name, and its deploys, to any other agent that is waiting for it.
 func (r *Registry) CheckRemoval(ctx context.Context, name string) (reason string, err error) {
 	if r.policyFor(name).ReplaceAfter == 0 {

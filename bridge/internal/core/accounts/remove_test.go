@@ -65,8 +65,8 @@ func testRemovalsWithoutReturn(t *testing.T, f *returnFixture) {
 	ctx, cached := must.Context(t, time.Minute), &fakeCache{}
 	r := newIdleRegistry(t, f.DB, "b", accounts.Options{Cache: cached,
 		IsSealed: func(context.Context, string) (bool, error) { return true, nil }})
-	if _, found, err := r.Release(ctx, "unknown"); found || err != nil || r.IsReleased("unknown") {
-		t.Errorf("the release of an unknown account returned %t, %v", found, err)
+	if _, found, err := r.Return(ctx, "unknown"); found || err != nil || r.IsReturned("unknown") {
+		t.Errorf("the return of an unknown account returned %t, %v", found, err)
 	}
 	mustDeclare(t, r, operatorAgent, &linkv1.Account{Name: "dynamic", Dynamic: 1})
 	must.NoError(t, r.RemoveDynamic(ctx, "dynamic"))
@@ -78,11 +78,11 @@ func testRemovalsWithoutReturn(t *testing.T, f *returnFixture) {
 	expectNames(t, "accounts whose rows were deleted", cached.removed, "dynamic", "sealed")
 }
 
-func testOlderRelease(t *testing.T, f *returnFixture) {
+func testReturnByOlderBridge(t *testing.T, f *returnFixture) {
 	cached := &fakeCache{}
 	r := newIdleRegistry(t, f.DB, "b", accounts.Options{Cache: cached})
 	f.replaceBuiltIn(t, r, "prod")
-	must.NoError(t, f.Open(t).ReleaseAccount(t.Context(), "prod"))
+	must.NoError(t, f.Open(t).MarkReturned(t.Context(), "prod"))
 	must.NoError(t, r.ResumeRemovals(t.Context()))
 	expectNames(t, "accounts whose rows were deleted", cached.removed)
 	expectNames(t, "returns", f.QueryStrings(t, "SELECT account FROM fairlead_return"), "prod")

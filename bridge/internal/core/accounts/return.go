@@ -26,7 +26,8 @@ var ErrReturnCanceled = errors.New("the account was resumed in the meantime, and
 // ErrReturnPending means that a caller has stopped waiting for a return.
 var ErrReturnPending = errors.New("the return continues, so run the command again to wait for it")
 
-// ReturnsToBuiltIn reports whether a built-in account would take the name of an account that is removed or released.
+// ReturnsToBuiltIn reports whether a built-in account would take the name of an account that is removed or explicitly
+// returned.
 func (r *Registry) ReturnsToBuiltIn(ctx context.Context, name string) (bool, error) {
 	isReplacement, err := r.builtIn.IsReplacement(ctx, name)
 	if err != nil || !isReplacement {
@@ -53,11 +54,11 @@ func (r *Registry) ReturnOutcome(name string) store.ReturnOutcome {
 // IsUnlisted reports whether Clouddriver must stop using an account whose agents still run operations.
 func (r *Registry) IsUnlisted(name string) bool { return r.returnOf(name).IsUnlisted() }
 
-// ReleasedOrUnlistedAccounts returns the accounts whose built-in definitions must not be hidden from Clouddriver.
-func (r *Registry) ReleasedOrUnlistedAccounts() map[string]time.Time {
+// ReturnedOrUnlistedAccounts returns the accounts whose built-in definitions must not be hidden from Clouddriver.
+func (r *Registry) ReturnedOrUnlistedAccounts() map[string]time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	names := maps.Clone(r.releasedAt)
+	names := maps.Clone(r.returnedAt)
 	for name, ret := range r.returns {
 		if ret.IsUnlisted() {
 			names[name] = time.UnixMilli(ret.Since)
@@ -134,7 +135,7 @@ func describeWait(phase store.ReturnPhase) string {
 	return "its cache is still being updated"
 }
 
-// cancelReturn cancels a pending release or removal, and reports whether there was one. The removal of a dynamic
+// cancelReturn cancels a pending Return or Remove, and reports whether there was one. The removal of a dynamic
 // account cannot be canceled, because its state machine would start the removal again.
 func (r *Registry) cancelReturn(ctx context.Context, name string) (bool, error) {
 	for {

@@ -202,7 +202,7 @@ func (r *Registry) drainOperations(ctx context.Context, ret store.AccountReturn)
 		_, err := r.opts.Store.DeleteReturn(ctx, ret)
 		return err
 	}
-	if ret.Cause == store.CauseRelease {
+	if ret.Cause == store.CauseExplicitReturn {
 		if err := r.builtIn.RetainReservation(ctx, ret.Account); err != nil {
 			return err
 		}

@@ -72,7 +72,7 @@ func testReturnPhases(t *testing.T, f *returnFixture) {
 	const unsupportedStatement = 1235 // The store does not retry this MySQL error.
 	p, now := newPhaseFixture(t, f), time.Now().UnixMilli()
 	in := func(phase store.ReturnPhase, outcome store.ReturnOutcome, since int64) store.AccountReturn {
-		return store.AccountReturn{Cause: store.CauseRelease, Phase: phase, Outcome: outcome, Since: since}
+		return store.AccountReturn{Cause: store.CauseExplicitReturn, Phase: phase, Outcome: outcome, Since: since}
 	}
 	for name, c := range map[string]phaseCase{
 		"prepare": {ret: in(store.PhasePreparing, "", now), hasBuiltIn: true,

@@ -49,7 +49,7 @@ func (f *returnFixture) replaceBuiltIn(t *testing.T, r *accounts.Registry, name 
 	f.Exec(t, fmt.Sprintf(`INSERT INTO accounts VALUES ('%s', 'kubernetes', '{}', 1)`, name))
 }
 
-// beginReturn calls Release or Remove, and returns the channel of its result once the account is unlisted.
+// beginReturn calls Return or Remove, and returns the channel of its result once the account is unlisted.
 func beginReturn(t *testing.T, r *accounts.Registry, name string,
 	call func(context.Context, string) (int, bool, error)) <-chan error {
 	t.Helper()
@@ -73,20 +73,20 @@ func TestReturn(t *testing.T) {
 	t.Parallel()
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *returnFixture){
-		"agents serve until Clouddriver confirms":    testConcurrentReleases,
-		"a running operation delays the removal":     testReturnDrains,
-		"an old plugin leaves it unconfirmed":        testUnconfirmedReturn,
-		"a restarted bridge completes it":            testReturnAfterRestart,
-		"it and a cleanup exclude each other":        testReturnDuringCleanup,
-		"a phase ends only if all its steps succeed": testReturnPhases,
-		"it completes an older bridge's release":     testOlderRelease,
-		"it needs a built-in account that can load":  testRemovalsWithoutReturn,
-		"an expiry does not give a name away":        testExpiryKeepsSharedNames,
-		"a contested name is removed without it":     testContestedName,
-		"a release joins it while it is pending":     testJoinedReturn,
-		"a failed start is not a cancellation":       testFailedReturnStart,
-		"a resume cancels it":                        testCanceledReturn,
-		"it ends if the built-in account is deleted": testReturnWithoutBuiltIn,
+		"agents serve until Clouddriver confirms":     testConcurrentReturns,
+		"a running operation delays the removal":      testReturnDrains,
+		"an old plugin leaves it unconfirmed":         testUnconfirmedReturn,
+		"a restarted bridge completes it":             testReturnAfterRestart,
+		"it and a cleanup exclude each other":         testReturnDuringCleanup,
+		"a phase ends only if all its steps succeed":  testReturnPhases,
+		"it completes an older bridge's return":       testReturnByOlderBridge,
+		"it needs a built-in account that can load":   testRemovalsWithoutReturn,
+		"an expiry does not give a name away":         testExpiryKeepsSharedNames,
+		"a contested name is removed without it":      testContestedName,
+		"another return joins it while it is pending": testJoinedReturn,
+		"a failed start is not a cancellation":        testFailedReturnStart,
+		"a resume cancels it":                         testCanceledReturn,
+		"it ends if the built-in account is deleted":  testReturnWithoutBuiltIn,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -97,14 +97,14 @@ func TestReturn(t *testing.T) {
 	}
 }
 
-func testConcurrentReleases(t *testing.T, f *returnFixture) {
+func testConcurrentReturns(t *testing.T, f *returnFixture) {
 	one := f.startBridge(t, "one")
 	two := f.startBridge(t, "two")
 	results := map[string]<-chan error{}
 	for i := range 15 {
 		name := fmt.Sprint("prod-", i)
 		f.replaceBuiltIn(t, one, name)
-		results[name] = beginReturn(t, one, name, one.Release)
+		results[name] = beginReturn(t, one, name, one.Return)
 	}
 
 	must.NoError(t, two.Refresh(t.Context()))
@@ -120,7 +120,7 @@ func testConcurrentReleases(t *testing.T, f *returnFixture) {
 		must.NoError(t, <-result)
 		expectOutcome(t, one, name, store.ReturnConfirmed)
 		if declare(t, one, prefixScope{""}, name)[0] == "" {
-			t.Errorf("released account %s was accepted", name)
+			t.Errorf("returned account %s was accepted", name)
 		}
 	}
 	if n := f.CountRows(t, "fairlead_pause", "TRUE"); n != 0 {
@@ -172,7 +172,7 @@ func testReturnAfterRestart(t *testing.T, f *returnFixture) {
 	t.Run("first process", func(t *testing.T) {
 		r := f.startBridge(t, "one")
 		f.replaceBuiltIn(t, r, "prod")
-		result = beginReturn(t, r, "prod", r.Release)
+		result = beginReturn(t, r, "prod", r.Return)
 	})
 	if err := <-result; !errors.Is(err, accounts.ErrReturnPending) {
 		t.Errorf("got %v without a confirmation", err)
@@ -183,19 +183,19 @@ func testReturnAfterRestart(t *testing.T, f *returnFixture) {
 		t.Error("the restarted bridge lists the account again")
 	}
 	close(f.confirmed)
-	must.Eventually(t, time.Minute, "the release completes",
-		func() bool { return r.IsReleased("prod") && !r.Has("prod") })
+	must.Eventually(t, time.Minute, "the return completes",
+		func() bool { return r.IsReturned("prod") && !r.Has("prod") })
 }
 
 func testCanceledReturn(t *testing.T, f *returnFixture) {
 	r := f.startBridge(t, "one")
 	f.replaceBuiltIn(t, r, "prod")
-	result := beginReturn(t, r, "prod", r.Release)
+	result := beginReturn(t, r, "prod", r.Return)
 
 	_, err := r.ResumeAccount(t.Context(), "prod")
 	must.NoError(t, err)
 	if err := <-result; !errors.Is(err, accounts.ErrReturnCanceled) {
-		t.Errorf("got %v for a canceled release", err)
+		t.Errorf("got %v for a canceled return", err)
 	}
 	_, _, err = f.Open(t).Attach(t.Context(), "prod", "agent", 0)
 	must.NoError(t, err)
@@ -219,14 +219,14 @@ func testReturnDuringCleanup(t *testing.T, f *returnFixture) {
 	f.replaceBuiltIn(t, r, "prod")
 	s := f.Open(t)
 	must.NoError(t, s.BlockNewAccounts(t.Context(), "cleanup", time.Hour))
-	must.NoError(t, s.BeginReturn(t.Context(), "prod", store.CauseRelease))
+	must.NoError(t, s.BeginReturn(t.Context(), "prod", store.CauseExplicitReturn))
 
 	errStarted := errors.New("a cleanup started during the return")
 	err := r.BlockNewAccounts(t.Context(), func([]accounts.Account) error { return errStarted })
 	if errors.Is(err, errStarted) {
 		t.Error(err)
 	}
-	if _, _, err := r.Release(must.Context(t, time.Second), "prod"); err == nil || r.IsUnlisted("prod") {
+	if _, _, err := r.Return(must.Context(t, time.Second), "prod"); err == nil || r.IsUnlisted("prod") {
 		t.Errorf("the account switched during a cleanup: %v", err)
 	}
 
@@ -234,7 +234,7 @@ func testReturnDuringCleanup(t *testing.T, f *returnFixture) {
 	must.Eventually(t, time.Minute, "the account is unlisted", func() bool { return r.IsUnlisted("prod") })
 }
 
-// In testJoinedReturn, no built-in account takes the name, so only the pending return delays the release.
+// In testJoinedReturn, no built-in account takes the name, so only the pending return delays Return.
 func testJoinedReturn(t *testing.T, f *returnFixture) {
 	r := newIdleRegistry(t, f.DB, "b", accounts.Options{})
 	declare(t, r, operatorAgent, "prod")
@@ -244,15 +244,15 @@ func testJoinedReturn(t *testing.T, f *returnFixture) {
 	defer cancel()
 	result := make(chan error, 1)
 	go func() {
-		_, _, err := r.Release(ctx, "prod")
+		_, _, err := r.Return(ctx, "prod")
 		result <- err
 	}()
-	must.Eventually(t, time.Minute, "the release joins the return or ends", func() bool {
-		return len(result) > 0 || f.CountRows(t, "fairlead_return", "cause = ?", string(store.CauseRelease)) == 1
+	must.Eventually(t, time.Minute, "the second return joins the first or ends", func() bool {
+		return len(result) > 0 || f.CountRows(t, "fairlead_return", "cause = ?", string(store.CauseExplicitReturn)) == 1
 	})
 	cancel()
 	if err := <-result; err == nil || !r.Has("prod") {
-		t.Errorf("the release did not wait for the return: %v", err)
+		t.Errorf("the second return did not wait for the first: %v", err)
 	}
 }
 
@@ -260,7 +260,7 @@ func testFailedReturnStart(t *testing.T, f *returnFixture) {
 	r := newIdleRegistry(t, f.DB, "b", accounts.Options{})
 	f.replaceBuiltIn(t, r, "prod")
 	f.Exec(t, "ALTER TABLE fairlead_return ADD CONSTRAINT picky CHECK (account <> 'prod')")
-	if _, _, err := r.Release(t.Context(), "prod"); err == nil || errors.Is(err, accounts.ErrReturnCanceled) {
+	if _, _, err := r.Return(t.Context(), "prod"); err == nil || errors.Is(err, accounts.ErrReturnCanceled) {
 		t.Errorf("got %v, want the database's error", err)
 	}
 }

@@ -61,7 +61,7 @@ func (s *Service) Run(ctx context.Context) error {
 //   - The declaration was already rejected, because the account name belonged to another cluster or was denied to a
 //     manager. That name is about to become available.
 func (s *Service) RemoveAccount(account string) {
-	_, released := s.cfg.Accounts.ReleasedAccounts()[account]
+	_, released := s.cfg.Accounts.ReturnedAccounts()[account]
 	entry, _ := s.cfg.Accounts.Get(account)
 	for _, sess := range s.allSessions() {
 		if !released && s.cfg.Accounts.HasClusterConflict(account, sess.instanceID()) {
@@ -195,7 +195,7 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	if sess.accounts.get(account).isAccepted && isRowLost {
 		return true
 	}
-	return registry.IsReleased(account) != wasReleased || registry.IsConflictResolved(account, sess.agent.GetInstance())
+	return registry.IsReturned(account) != wasReleased || registry.IsConflictResolved(account, sess.agent.GetInstance())
 }
 
 // servesFormerCluster reports whether the session serves an account that has since moved to another cluster or agent.

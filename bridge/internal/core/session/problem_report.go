@@ -62,7 +62,7 @@ func (sess *session) receiveProblemReport(report *linkv1.ProblemReport) {
 
 // needsAgent reports whether deployments to an account depend on an agent, or this bridge cannot rule that out yet.
 func (s *Service) needsAgent(name string) bool {
-	if _, isReleased := s.cfg.Accounts.ReleasedAccounts()[name]; isReleased {
+	if _, isReleased := s.cfg.Accounts.ReturnedAccounts()[name]; isReleased {
 		return false
 	}
 	return s.cfg.Accounts.Has(name) || !s.cfg.Accounts.IsComplete()

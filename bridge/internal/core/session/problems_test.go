@@ -59,8 +59,8 @@ func TestProblemReport_ShowsWhichRejectedAccountsNeedAgent(t *testing.T) {
 	for _, account := range []string{"mine-served", "mine-released", "yours"} {
 		old.awaitAttached(account)
 	}
-	must.NoError(t, w.store.ReleaseAccount(t.Context(), "mine-released"))
-	w.waitFor("the account is released", func() bool { return w.registry.IsReleased("mine-released") })
+	must.NoError(t, w.store.MarkReturned(t.Context(), "mine-released"))
+	w.waitFor("the account is released", func() bool { return w.registry.IsReturned("mine-released") })
 
 	report := &linkv1.ProblemReport{}
 	for _, name := range []string{"mine-served", "mine-released", "mine-unknown", "yours"} {

@@ -226,7 +226,7 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	m := newSimulatedAgent(w, "a", allKinds()...)
 	m.put(newWorkload("web", 3)...)
 	m.waitForSync("at first")
-	deleted, found, err := w.registry.Release(t.Context(), "a")
+	deleted, found, err := w.registry.Return(t.Context(), "a")
 	if err != nil || !found || deleted == 0 {
 		t.Fatalf("%d rows, %v, %v", deleted, found, err)
 	}
@@ -248,10 +248,10 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	if got := d.QueryStrings(t, "SELECT body FROM cats_v1_pod"); len(got) != 2 || got[0] != "{}" {
 		t.Errorf("what Clouddriver polled is %v", got)
 	}
-	if _, _, err := w.store.Attach(t.Context(), "a", "another process", 0); !errors.Is(err, store.ErrAccountReleased) {
+	if _, _, err := w.store.Attach(t.Context(), "a", "another process", 0); !errors.Is(err, store.ErrAccountReturned) {
 		t.Errorf("a released account could be attached: %v", err)
 	}
-	if _, found, err := w.registry.Release(t.Context(), "nobody"); found || err != nil {
+	if _, found, err := w.registry.Return(t.Context(), "nobody"); found || err != nil {
 		t.Errorf("an account that is not there was released: %v", err)
 	}
 	// Another bridge also treats the account as released.
@@ -282,7 +282,7 @@ func testResumedAccount(t *testing.T, d *storetest.DB) {
 	m.waitForSync("at first")
 	before := m.lastEpoch()
 	w.notifyRemovals.Store(true)
-	if _, found, err := w.registry.Release(t.Context(), "a"); err != nil || !found {
+	if _, found, err := w.registry.Return(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
 	w.waitFor("the agent was told", func() bool { return strings.Contains(m.rejectionReason(), "account resume a") })

@@ -106,7 +106,7 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 		sess.beginRepair(act.Account, attached)
 	})
 	if !sess.servesAccount(act.Account) || result.StandBy != "" || result.Err != nil &&
-		errors.Is(result.Err, store.ErrAccountReleased) {
+		errors.Is(result.Err, store.ErrAccountReturned) {
 		// Give up the account, so that other sessions need not wait for this session. The attach did not take effect
 		// for one of three reasons: this session no longer serves the account, the account was handed back to
 		// Clouddriver's built-in provider, or this session is on standby.

@@ -224,7 +224,7 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 		if err != nil {
 			return err
 		}
-		if err := checkNotReleased(ctx, tx, name); err != nil { // The bridge may not have seen the release yet.
+		if err := checkNotReturned(ctx, tx, name); err != nil { // The bridge may not have seen the return yet.
 			return err
 		}
 		if checks.AuditEntry != nil {

@@ -13,7 +13,8 @@ type ReturnCause string
 
 // These are the causes of a return.
 const (
-	CauseRelease        ReturnCause = "release"
+	// CauseExplicitReturn is Registry.Return. The other causes return the name because its account is removed.
+	CauseExplicitReturn ReturnCause = "release"
 	CauseRemoval        ReturnCause = "removal"
 	CauseDynamicRemoval ReturnCause = "dynamic"
 )
@@ -107,7 +108,7 @@ func (s *Store) BeginReturn(ctx context.Context, account string, cause ReturnCau
 			return err
 		}
 		onConflict := `cause = cause`
-		if cause == CauseRelease { // A release includes a removal.
+		if cause == CauseExplicitReturn { // An explicit return includes a removal.
 			onConflict = `cause = VALUES(cause)`
 		}
 		if _, err := tx.ExecContext(ctx, `INSERT INTO fairlead_return (account, cause, phase, outcome, since)
@@ -148,8 +149,8 @@ func (s *Store) AdvanceReturn(ctx context.Context, r AccountReturn, next ReturnP
 
 func removeReturnedAccount(ctx context.Context, tx *sql.Tx, r AccountReturn) error {
 	rejectAgentsSQL := `DELETE FROM fairlead_claim WHERE name = ? AND NOT is_group`
-	if r.Cause == CauseRelease {
-		rejectAgentsSQL = releaseAccountSQL
+	if r.Cause == CauseExplicitReturn {
+		rejectAgentsSQL = markReturnedSQL
 	}
 	const revokeFenceSQL = `UPDATE fairlead_fence SET epoch = epoch + 1, tracked_epoch = 0, holder = '' WHERE account = ?`
 	for _, text := range []string{revokeFenceSQL, markRemovingSQL, rejectAgentsSQL, endReturnPauseSQL} {

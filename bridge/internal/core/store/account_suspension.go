@@ -9,7 +9,7 @@ import (
 // AccountSuspensions holds the accounts that agents must not cache. The times are in Unix milliseconds.
 type AccountSuspensions struct {
 	Returns    map[string]AccountReturn
-	ReleasedAt map[string]int64
+	ReturnedAt map[string]int64
 	PausedAt   map[string]int64
 	// WaitingForArmory holds the accounts of PausedAt that wait until the Armory Scale Agent stops serving them.
 	WaitingForArmory map[string]int64
@@ -20,11 +20,12 @@ const accountSuspensionsQuery = `SELECT 'return', account, since, cause, phase, 
  UNION ALL SELECT 'release', account, since, '', '', '' FROM fairlead_release
  UNION ALL SELECT CASE why WHEN 'armory' THEN 'armory' ELSE 'pause' END, account, since, '', '', '' FROM fairlead_pause`
 
-// AccountSuspensions returns all returns, releases and pauses. It uses one statement, because every poll calls it.
+// AccountSuspensions returns all returns, returned accounts and pauses. It uses one statement, because every poll calls
+// it.
 func (s *Store) AccountSuspensions(ctx context.Context) (AccountSuspensions, error) {
 	all := AccountSuspensions{
 		Returns:          map[string]AccountReturn{},
-		ReleasedAt:       map[string]int64{},
+		ReturnedAt:       map[string]int64{},
 		PausedAt:         map[string]int64{},
 		WaitingForArmory: map[string]int64{},
 	}
@@ -38,7 +39,7 @@ func (s *Store) AccountSuspensions(ctx context.Context) (AccountSuspensions, err
 		case "return":
 			all.Returns[row.Account] = row
 		case "release":
-			all.ReleasedAt[row.Account] = row.Since
+			all.ReturnedAt[row.Account] = row.Since
 		case "pause":
 			all.PausedAt[row.Account] = row.Since
 		case "armory":

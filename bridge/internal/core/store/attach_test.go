@@ -85,7 +85,7 @@ func testSuspendedAccount(t *testing.T, d *storetest.DB) {
 		attachErr, declareErr error
 	}{
 		"paused":   {s.PauseCaching, store.ErrCachingPaused, nil},
-		"released": {s.ReleaseAccount, store.ErrAccountReleased, store.ErrAccountReleased},
+		"released": {s.MarkReturned, store.ErrAccountReturned, store.ErrAccountReturned},
 	} {
 		epoch, _, err := s.Attach(ctx, account, "i", 0)
 		must.NoError(t, errors.Join(err, c.suspend(ctx, account)))

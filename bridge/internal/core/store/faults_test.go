@@ -69,7 +69,7 @@ func faultCases() []faultCase {
 		{"pause", attach("i"), func(ctx context.Context, s *store.Store) error { return s.PauseCaching(ctx, "a") },
 			`SELECT CONCAT_WS(' ', account, holder, (SELECT COUNT(*) FROM fairlead_pause)) FROM fairlead_fence`},
 		{"release", attach("i"), func(ctx context.Context, s *store.Store) error {
-			return s.ReleaseAccount(ctx, "a")
+			return s.MarkReturned(ctx, "a")
 		}, `SELECT account FROM fairlead_release`},
 		{"declare a new account", noop, put,
 			`SELECT CONCAT_WS(' ', name, declaration, agent) FROM fairlead_account`},

@@ -253,12 +253,12 @@ func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) 
 		return lastRestore, repaired, err
 	}
 
-	var isReleased, isPaused, isRemoving bool
+	var isReturned, isPaused, isRemoving bool
 	err = tx.QueryRowContext(ctx, attachableQuery, account, account, account, account, account).
-		Scan(&isReleased, &isPaused, &isRemoving, &lastRestore, &repaired)
+		Scan(&isReturned, &isPaused, &isRemoving, &lastRestore, &repaired)
 	switch {
-	case isReleased:
-		return 0, 0, ErrAccountReleased
+	case isReturned:
+		return 0, 0, ErrAccountReturned
 	case isPaused:
 		return 0, 0, ErrCachingPaused
 	case isRemoving:

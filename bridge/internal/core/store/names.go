@@ -10,29 +10,29 @@ import (
 )
 
 // FindAccountName returns the name of the account that conflicts with name, or "" if there is none. It searches the
-// accounts that agents declared, dynamic accounts, and accounts that were released to Clouddriver's built-in provider.
+// accounts that agents declared, dynamic accounts, and accounts that were returned to Clouddriver's built-in provider.
 // The query uses the indexes on the column "folded", and scans the small table fairlead_release.
 func (s *Store) FindAccountName(ctx context.Context, name string) (existing string, err error) {
-	folded, released := FoldAccountName(name), name
+	folded, returned := FoldAccountName(name), name
 	if s.isPostgres() {
-		if released, err = s.findReleasedName(ctx, name); err != nil {
+		if returned, err = s.findReturnedName(ctx, name); err != nil {
 			return "", fmt.Errorf("cannot look up the owner of name %q: %w", name, err)
 		}
 	}
 	err = s.db.QueryRowContext(ctx, `SELECT name FROM fairlead_account WHERE folded = ? AND NOT removing
  UNION ALL SELECT name FROM fairlead_dynamic WHERE folded = ?
  UNION ALL SELECT account FROM fairlead_release WHERE account`+s.pick(" COLLATE utf8mb4_unicode_ci", "")+` = ? LIMIT 1`,
-		folded, folded, released).Scan(&existing)
+		folded, folded, returned).Scan(&existing)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return "", fmt.Errorf("cannot look up the owner of name %q: %w", name, err)
 	}
 	return existing, nil
 }
 
-// findReleasedName returns the released account that conflicts with name, or name itself if there is none.
-func (s *Store) findReleasedName(ctx context.Context, name string) (string, error) {
-	released, err := s.ReleasedAccounts(ctx)
-	for other := range released {
+// findReturnedName returns the returned account that conflicts with name, or name itself if there is none.
+func (s *Store) findReturnedName(ctx context.Context, name string) (string, error) {
+	returned, err := s.ReturnedAccounts(ctx)
+	for other := range returned {
 		if accountname.Conflict(other, name) {
 			return other, nil
 		}

@@ -129,7 +129,7 @@ func (s *Store) UpdateHandover(ctx context.Context, c Reservation, handoverJSON 
 	return n > 0, nil
 }
 
-// DeleteReservation deletes a reservation unless its account or group is stored, and reports whether it did. A released
+// DeleteReservation deletes a reservation unless its account or group is stored, and reports whether it did. A returned
 // account counts as stored. The statement uses the primary keys.
 func (s *Store) DeleteReservation(ctx context.Context, key ReservationKey) (bool, error) {
 	owner, args := `SELECT 1 FROM fairlead_group WHERE name = ?`, []any{key.Name, key.IsGroup, key.Name}

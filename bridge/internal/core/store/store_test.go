@@ -44,7 +44,7 @@ func TestStore_WithRealServer(t *testing.T) {
 		"attach waits for a running write and fences out the next":          testAttachWaitsForWrite,
 		"a reissued epoch does not let the earlier process write":           testFenceAfterRestore,
 		"an outdated fence changes no revision or repair state":             testFencedMaintenance,
-		"a paused or released account cannot be attached":                   testSuspendedAccount,
+		"a paused or returned account cannot be attached":                   testSuspendedAccount,
 		"a failed precondition leaves an account unchanged":                 testAccountPreconditions,
 		"names that differ only in case are rejected":                       testNameCaseConflicts,
 		"a declaration cancels a removal":                                   testDeclareDuringRemoval,

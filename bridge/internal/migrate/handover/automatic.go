@@ -104,7 +104,7 @@ func (s *Service) approvedRejections() []rejected.Account {
 	rejections := s.opts.Rejections()
 	isSelected := map[string]bool{}
 	for _, r := range rejections {
-		if r.Bridge == s.opts.BridgeName && s.index.IsApproved(r.Name) && !s.opts.Registry.IsReleased(r.Name) {
+		if r.Bridge == s.opts.BridgeName && s.index.IsApproved(r.Name) && !s.opts.Registry.IsReturned(r.Name) {
 			isSelected[r.Name] = true
 		}
 	}

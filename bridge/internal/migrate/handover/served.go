@@ -125,9 +125,9 @@ func (s *Service) CheckReturn(ctx context.Context, actor, name string, approved 
 	return s.AuditApproved(ctx, actor, name, c)
 }
 
-// CheckRelease is CheckReturn for a release. It covers only accounts that matched at their handover. For an earlier
-// replacement, the release is what restores the account's behavior.
-func (s *Service) CheckRelease(ctx context.Context, actor, name string, approved []string) error {
+// CheckExplicitReturn is CheckReturn for a return that is not a removal. It covers only accounts that matched at their
+// handover. For an earlier replacement, the return is what restores the account's behavior.
+func (s *Service) CheckExplicitReturn(ctx context.Context, actor, name string, approved []string) error {
 	approval, err := s.index.Approval(ctx, name)
 	if err != nil || !approval.Match.IsVerified() {
 		return err
@@ -138,10 +138,10 @@ func (s *Service) CheckRelease(ctx context.Context, actor, name string, approved
 // Return returns an account from an agent's configuration to the built-in provider, and waits until Clouddriver
 // confirms that. The agent then waits for another handover. Return can be repeated after an interruption.
 func (s *Service) Return(ctx context.Context, name string) error {
-	if _, _, err := s.opts.Registry.Release(ctx, name); err != nil {
+	if _, _, err := s.opts.Registry.Return(ctx, name); err != nil {
 		return err
 	}
-	// End the approval before the release, or the agent would get the account again.
+	// End the approval before the return, or the agent would get the account again.
 	if err := s.index.Revoke(ctx, name); err != nil {
 		return err
 	}

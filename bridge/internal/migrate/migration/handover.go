@@ -169,7 +169,7 @@ func (s *Service) deleteReplacedCopy(ctx context.Context, user User, name string
 // accounts. It returns "" if the account was removed.
 func (s *Service) replacementState(name string) dynamic.State {
 	switch {
-	case s.opts.Registry.IsReleased(name):
+	case s.opts.Registry.IsReturned(name):
 		return dynamic.Inactive
 	case s.opts.Handover.IsInAgentConfiguration(name):
 		return dynamic.Active

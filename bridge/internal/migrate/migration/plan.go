@@ -71,8 +71,8 @@ type PlanInput struct {
 	GroupNames []string
 	// CachedAccounts lists the accounts that have rows in Clouddriver's cache.
 	CachedAccounts []string
-	// ReleasedAccounts holds the accounts that were handed back to Clouddriver's built-in provider.
-	ReleasedAccounts map[string]bool
+	// ReturnedAccounts holds the accounts that were returned to Clouddriver's built-in provider.
+	ReturnedAccounts map[string]bool
 	WaveRecords      map[string]store.WaveAccount
 	Agents           []store.Agent
 	// WaitingAgents holds the agents that wait for a built-in account, by account.
@@ -208,7 +208,7 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 		return s.markBlocked(reasoncode.InvalidConfiguration, problem,
 			"add the account under a different name with \"fairlead account add\", and update references to it")
 	}
-	if candidates := f.WaitingAgents[s.Name]; len(candidates) > 0 && !f.ReleasedAccounts[s.Name] {
+	if candidates := f.WaitingAgents[s.Name]; len(candidates) > 0 && !f.ReturnedAccounts[s.Name] {
 		s.intent = intentReplace
 		s.candidates = candidates
 		s.TargetState = "agent " + candidates[0].Agent.Name
@@ -235,7 +235,7 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 		return s.markBlocked(reasoncode.ServedByArmory,
 			"the Armory Scale Agent also has this account, and its definition takes precedence over Clouddriver's",
 			"run fairlead migrate armory --plan --accounts "+shell.Quote(s.Name))
-	case f.ReleasedAccounts[s.Name]:
+	case f.ReturnedAccounts[s.Name]:
 		return s.markBlocked(reasoncode.Released, "the account was released to the built-in Kubernetes provider",
 			"run fairlead account resume "+shell.Quote(s.Name))
 	case inTable && definitions.IsDeleting(armoryAccount.Status):

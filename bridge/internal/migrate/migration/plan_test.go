@@ -47,7 +47,7 @@ func newArmoryAccount(name string, change ...func(*store.ArmoryAccount)) store.A
 func newPlanInput(change ...func(*PlanInput)) PlanInput {
 	f := PlanInput{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{newArmoryAccount("a")},
 		DynamicAccounts: map[string]ExistingAccount{}, AgentByStaticAccount: map[string]string{},
-		ReleasedAccounts: map[string]bool{}, WaveRecords: map[string]store.WaveAccount{},
+		ReturnedAccounts: map[string]bool{}, WaveRecords: map[string]store.WaveAccount{},
 		Agents: []store.Agent{{SessionID: "s", Name: "new", Zone: "eu", Placement: "zone eu",
 			AccountPatterns: []string{"*"}}}}
 	for _, c := range change {
@@ -233,7 +233,7 @@ func TestPlan_Verdicts(t *testing.T) {
 			f.CachedAccounts = []string{"a"}
 		}), Ready, intentCreate, "polled by Clouddriver"},
 		{"released", newPlanInput(func(f *PlanInput) {
-			f.ReleasedAccounts["a"] = true
+			f.ReturnedAccounts["a"] = true
 		}), Blocked, "", "was released|fairlead account resume a"},
 		{"already exists", newPlanInput(withExisting("ACTIVE", "api", nil)), NoChange, "",
 			"already a dynamic account (ACTIVE)"},

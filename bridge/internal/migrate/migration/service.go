@@ -33,8 +33,8 @@ func isCreatedByWave(row store.DynamicAccount) bool {
 // Registry is the part of accounts.Registry that a Service uses.
 type Registry interface {
 	List() (all []accounts.Account, revision string, complete bool)
-	ReleasedAccounts() map[string]time.Time
-	IsReleased(name string) bool
+	ReturnedAccounts() map[string]time.Time
+	IsReturned(name string) bool
 	ReturnOutcome(name string) store.ReturnOutcome
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
 	BuiltIn() *builtin.Index
@@ -120,7 +120,7 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 		Agents:               s.opts.DynamicAccounts.Agents(),
 		AllowedServers:       s.opts.AllowedServers,
 		AgentByStaticAccount: map[string]string{},
-		ReleasedAccounts:     map[string]bool{},
+		ReturnedAccounts:     map[string]bool{},
 		WaveRecords:          map[string]store.WaveAccount{},
 	}
 	if s.opts.GroupNames != nil {
@@ -170,8 +170,8 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 	for _, row := range rows {
 		f.FairleadAccountNames = append(f.FairleadAccountNames, row.Name)
 	}
-	for name := range s.opts.Registry.ReleasedAccounts() {
-		f.ReleasedAccounts[name] = true
+	for name := range s.opts.Registry.ReturnedAccounts() {
+		f.ReturnedAccounts[name] = true
 	}
 	f.DynamicAccounts, err = s.loadExistingAccounts(ctx, rows, scope.Patterns)
 	return f, err

@@ -44,10 +44,10 @@ func (s *Scanner) AccountSelection() (c AccountSelection, ok bool) {
 	if s.opts.InterceptChanges {
 		c.StoredPatterns = slices.Concat(rules.StoredPatterns, rules.accountsAdoptedFrom(StoredSource))
 	}
-	released := s.opts.ReleasedAccounts()
+	returned := s.opts.ReturnedAccounts()
 	for _, row := range rows {
-		// Skip released accounts, because Clouddriver's built-in provider serves them again.
-		if _, isReleased := released[row.Name]; isIntercepted(row) && !isReleased {
+		// Skip returned accounts, because Clouddriver's built-in provider serves them again.
+		if _, isReturned := returned[row.Name]; isIntercepted(row) && !isReturned {
 			c.InterceptedAccounts = append(c.InterceptedAccounts, row.Name)
 		}
 		if StoredSource.IsSourceOf(row.ImportedFrom) && strings.Contains(row.ImportedFrom, digestSeparator) {

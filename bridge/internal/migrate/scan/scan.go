@@ -34,9 +34,9 @@ const (
 type Options struct {
 	Store           *store.Store
 	DynamicAccounts *dynamic.Service
-	// ReleasedAccounts returns the accounts that were handed back to Clouddriver's built-in provider, and the time of
-	// each release.
-	ReleasedAccounts func() map[string]time.Time
+	// ReturnedAccounts returns the accounts that were returned to Clouddriver's built-in provider, and the time of
+	// each return.
+	ReturnedAccounts func() map[string]time.Time
 	// BridgeName is this bridge's name.
 	BridgeName string
 	Rules      Rules

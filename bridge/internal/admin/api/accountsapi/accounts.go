@@ -42,7 +42,7 @@ type Registry interface {
 	PausedAccounts() map[string]time.Time
 	// WaitingForArmory returns the accounts that are paused because the Armory Scale Agent serves them.
 	WaitingForArmory() map[string]time.Time
-	ReleasedAccounts() map[string]time.Time
+	ReturnedAccounts() map[string]time.Time
 	// CheckTeamTakeover returns the reason why a team role must not remove an account, or "".
 	CheckTeamTakeover(name string) string
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
@@ -411,7 +411,7 @@ func (l *AccountsHandler) markPaused(list []*adminv1.Account) {
 
 // withReleasedAccounts adds the missing accounts that were handed back to Clouddriver's built-in provider to list.
 func (l *AccountsHandler) withReleasedAccounts(list []*adminv1.Account) []*adminv1.Account {
-	released := l.Registry.ReleasedAccounts()
+	released := l.Registry.ReturnedAccounts()
 	for _, a := range list {
 		delete(released, a.GetName())
 	}

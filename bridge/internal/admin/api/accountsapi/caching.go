@@ -34,14 +34,14 @@ type CachingRegistry interface {
 	RemovalChecker
 	Get(name string) (accounts.Account, bool)
 	PausedAccounts() map[string]time.Time
-	ReleasedAccounts() map[string]time.Time
+	ReturnedAccounts() map[string]time.Time
 	Pause(ctx context.Context, name string) (found bool, err error)
 	Unpause(ctx context.Context, name string) (found bool, err error)
 	// Release hands an account back to Clouddriver's built-in provider. ResumeAccount undoes Release or Pause.
-	Release(ctx context.Context, name string) (deleted int, found bool, err error)
+	Return(ctx context.Context, name string) (deleted int, found bool, err error)
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
 	ReturnOutcome(name string) store.ReturnOutcome
-	ReleasedOrUnlistedAccounts() map[string]time.Time
+	ReturnedOrUnlistedAccounts() map[string]time.Time
 }
 
 // CachingHandler serves the admin API procedures that pause, resume, resync and release accounts.
@@ -75,7 +75,7 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 	if err := c.restoreKubeconfigForRelease(ctx, name); err != nil {
 		return nil, err
 	}
-	deleted, found, err := c.Registry.Release(ctx, name)
+	deleted, found, err := c.Registry.Return(ctx, name)
 	if err != nil {
 		return nil, removalError(err)
 	}
@@ -97,7 +97,7 @@ func (c *CachingHandler) checkRelease(ctx context.Context, r *adminv1.ReleaseAcc
 	if err := handover.ValidateSubjects(r.GetApprove()); err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	return handoverError(c.Handover.CheckRelease(ctx, caller.Actor(), r.GetName(), r.GetApprove()))
+	return handoverError(c.Handover.CheckExplicitReturn(ctx, caller.Actor(), r.GetName(), r.GetApprove()))
 }
 
 // restoreKubeconfigForRelease restores the kubeconfig that Clouddriver needs to serve the account itself.
@@ -129,12 +129,12 @@ func (c *CachingHandler) ResumeAccount(ctx context.Context,
 	name := r.Msg.GetName()
 	caller, resume := admin.CallerFromContext(ctx), c.Registry.ResumeAccount
 	if caller.ActsForTeam() {
-		if _, isReleased := c.Registry.ReleasedAccounts()[name]; isReleased {
+		if _, isReleased := c.Registry.ReturnedAccounts()[name]; isReleased {
 			return nil, caller.PermissionError(teamReleaseReason)
 		}
 		resume = c.Registry.Unpause // Another bridge may have just released the account.
 	}
-	_, wasReturned := c.Registry.ReleasedOrUnlistedAccounts()[name]
+	_, wasReturned := c.Registry.ReturnedOrUnlistedAccounts()[name]
 	found, err := resume(ctx, name)
 	if err != nil {
 		return nil, respond.Unavailable(err)
@@ -193,7 +193,7 @@ func (c *CachingHandler) validateResync(name, kind string) error {
 		return connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("invalid kind %q; use a Clouddriver kind such as pod, replicaSet or Kind.group, as listed by \"fairlead account show\"", kind))
 	}
-	if since, released := c.Registry.ReleasedAccounts()[name]; released {
+	if since, released := c.Registry.ReturnedAccounts()[name]; released {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
 			"account %q was released to Clouddriver's built-in provider at %s; run \"fairlead account resume %s\" to serve it through its agent again", name, since.UTC().Format(time.RFC3339), shell.Quote(name)))
 	}

@@ -81,7 +81,7 @@ func (h *RemovalHandler) visibleAccounts(ctx context.Context) (visible map[strin
 	for _, row := range rows {
 		add(row.Name)
 	}
-	for name := range h.Registry.ReleasedAccounts() {
+	for name := range h.Registry.ReturnedAccounts() {
 		add(name)
 	}
 	return visible, hasDeclared && hasDynamic

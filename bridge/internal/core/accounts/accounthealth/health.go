@@ -33,7 +33,7 @@ const (
 	// Reconnecting means that the account's last session ended seconds ago, without a known problem. Every agent
 	// reconnects periodically, and operations wait meanwhile. Only a bridge can report this value.
 	Reconnecting Health = "reconnecting"
-	// Paused means that the account is intentionally not cached: it was paused, released or deactivated.
+	// Paused means that the account is intentionally not cached: it was paused, returned or deactivated.
 	Paused Health = "paused"
 	// Frozen means that the account works, but a freeze rejects changes.
 	Frozen Health = "frozen"

@@ -40,7 +40,7 @@ type Request struct {
 
 // outlivesAccount reports whether a reservation applies to a new account. Any other reservation without an account is
 // left over from an interrupted change.
-func outlivesAccount(reason string) bool { return reason == ReasonApproved || reason == ReasonReleased }
+func outlivesAccount(reason string) bool { return reason == ReasonApproved || reason == ReasonReturned }
 
 // decide returns the reason to reject a request, or "". found lists the built-in accounts that conflict with the name.
 func decide(r Request, found []Account, reservation store.Reservation) string {

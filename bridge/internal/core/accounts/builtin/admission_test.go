@@ -30,7 +30,7 @@ func TestDecide_LimitsPermissions(t *testing.T) {
 
 func TestDecide_IgnoresLeftoverReservations(t *testing.T) {
 	for reason, want := range map[string]bool{"": false, ReasonFirst: false, ReasonUpgrade: false,
-		ReasonMigrated: false, ReasonApproved: true, ReasonReleased: true} {
+		ReasonMigrated: false, ReasonApproved: true, ReasonReturned: true} {
 		got := decide(Request{Name: "prod"}, []Account{{Name: "prod", Provider: kubernetes}},
 			store.Reservation{Reason: reason})
 		if (got == "") != want {

@@ -28,7 +28,7 @@ type Handover struct {
 	Approved []string `json:"approved,omitempty"`
 	// Blockers lists the subjects of the other differences in the last comparison.
 	Blockers []string `json:"blockers,omitempty"`
-	// Match is nil until a comparison has passed, and after a release.
+	// Match is nil until a comparison has passed, and after a return.
 	Match *Match `json:"match,omitempty"`
 }
 
@@ -156,7 +156,7 @@ func (x *Index) checkHandover(ctx context.Context, r Request, identity string, d
 	if isDynamic || r.IsMigration {
 		return "", nil
 	}
-	if approval.reservation.Reason == ReasonReleased {
+	if approval.reservation.Reason == ReasonReturned {
 		return x.checkResume(ctx, r.Name)
 	}
 	return x.mismatchReason(ctx, approval.Handover, identity, d), nil

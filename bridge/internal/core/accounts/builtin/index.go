@@ -32,8 +32,8 @@ const (
 	ReasonMigrated = "migrated"
 	// ReasonApproved means that an operator allowed the replacement.
 	ReasonApproved = "approved"
-	// ReasonReleased means that the account had a reservation when a user released it, so a user can resume it.
-	ReasonReleased = "released"
+	// ReasonReturned means that the account had a reservation when a user returned it, so a user can resume it.
+	ReasonReturned = "released"
 )
 
 // Account is an account that Clouddriver defines itself.

@@ -88,7 +88,7 @@ func notReplaceableReason(name string, found []Account) string {
 		shell.Quote(found[0].Name))
 }
 
-// RetainReservation keeps the reservation of an account that is being released, so that a user can resume the account.
+// RetainReservation keeps the reservation of an account that is being returned, so that a user can resume the account.
 // An approved replacement must then match again.
 func (x *Index) RetainReservation(ctx context.Context, name string) error {
 	approval, err := x.Approval(ctx, name)
@@ -99,7 +99,7 @@ func (x *Index) RetainReservation(ctx context.Context, name string) error {
 		approval.Match = nil
 		return x.Grant(ctx, approval)
 	}
-	approval.reservation.Reason = ReasonReleased
+	approval.reservation.Reason = ReasonReturned
 	return x.opts.Store.PutReservation(ctx, approval.reservation)
 }
 

@@ -52,7 +52,7 @@ func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
 // departingAccounts returns the accounts that List omits because they are leaving their agents.
 func (c Catalog) departingAccounts() (departing []accounts.Account) {
-	for _, name := range slices.Sorted(maps.Keys(c.registry.ReleasedOrUnlistedAccounts())) {
+	for _, name := range slices.Sorted(maps.Keys(c.registry.ReturnedOrUnlistedAccounts())) {
 		if a, found := c.registry.Get(name); found {
 			departing = append(departing, a)
 		}

@@ -33,8 +33,8 @@ type Observation struct {
 	// until all of those agents have rejected the attempt.
 	RejectionReason string
 	RejectionCode   reasoncode.Code
-	// Released is true if the account was handed back to Clouddriver's built-in provider.
-	Released bool
+	// Returned is true if the account was returned to Clouddriver's built-in provider.
+	Returned bool
 	// DisconnectedFor is how long no agent has served the account.
 	DisconnectedFor time.Duration
 	// TimerExpired is true if the timer of the account's current state has expired.
@@ -84,10 +84,10 @@ func NextEvent(a Account, obs Observation) (Event, bool) {
 			!slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool {
 				return agent.Placement == a.Placement
 			})
-		releaseChanged := obs.Released != (a.ReasonCode == reasoncode.Released)
+		returnChanged := obs.Returned != (a.ReasonCode == reasoncode.Released)
 		code, reason := orphanedReason(a, obs)
 		eligibilityChanged := (code == reasoncode.NoEligibleAgent) != (a.ReasonCode == reasoncode.NoEligibleAgent)
-		mayHaveNewReason := obs.RejectionReason != "" || needsReason || releaseChanged || eligibilityChanged
+		mayHaveNewReason := obs.RejectionReason != "" || needsReason || returnChanged || eligibilityChanged
 		if mayHaveNewReason && a.Reason != reason {
 			return Event{Kind: AssignmentRejected, Reason: reason, ReasonCode: code, Revision: a.Revision}, true
 		}
@@ -145,7 +145,7 @@ func isServedByOtherPlacement(a Account, obs Observation) bool {
 // orphanedReason returns the reason why no agent serves an account that Clouddriver lists.
 func orphanedReason(a Account, obs Observation) (reasoncode.Code, string) {
 	const notServed = "no agent serves the account, so operations fail (cached resources are kept): "
-	if obs.Released {
+	if obs.Returned {
 		return reasoncode.Released, fmt.Sprintf("it was released to Clouddriver's own polling; "+
 			`run "fairlead account resume %s" to return it to its agent`, shell.Quote(a.Name))
 	}

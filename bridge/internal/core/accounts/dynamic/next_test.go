@@ -111,16 +111,16 @@ func TestNext_ReturnsEventForObservation(t *testing.T) {
 	}
 }
 
-func TestNext_ReportsReleaseInsteadOfDisconnect(t *testing.T) {
+func TestNext_ReportsReturnInsteadOfDisconnect(t *testing.T) {
 	a := Account{Name: "prod", State: Active, Placement: "zone eu", Agent: "agent", Revision: 4}
-	released := Observation{Released: true, DisconnectedFor: AgentReconnectTimeout}
-	e, _ := NextEvent(a, released)
+	returned := Observation{Returned: true, DisconnectedFor: AgentReconnectTimeout}
+	e, _ := NextEvent(a, returned)
 	if e.Kind != AgentsLost || !strings.Contains(e.Reason, "released") ||
 		!strings.Contains(e.Reason, "account resume prod") {
 		t.Errorf("%+v", e)
 	}
 	a.State, a.Reason, a.ReasonCode = Orphaned, e.Reason, e.ReasonCode
-	if e, ok := NextEvent(a, released); ok {
+	if e, ok := NextEvent(a, returned); ok {
 		t.Errorf("unexpected repeated event: %+v", e)
 	}
 	// The account is resumed while its agent is disconnected.

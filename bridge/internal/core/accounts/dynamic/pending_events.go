@@ -120,7 +120,7 @@ func (s *Service) observe(row store.DynamicAccount, now time.Time) Observation {
 		obs.Connected, obs.DeclaredRevision, obs.DeclaringAgent = registered.IsConnected(),
 			registered.Declaration.GetDynamic(), registered.DeclaringAgent
 	}
-	obs.Released = s.opts.Registry.IsReleased(row.Name)
+	obs.Returned = s.opts.Registry.IsReturned(row.Name)
 	if obs.Connected || State(row.State) != Active {
 		delete(s.unservedSince, row.Name)
 		return obs

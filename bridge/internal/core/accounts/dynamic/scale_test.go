@@ -20,7 +20,7 @@ type allServedRegistry struct {
 
 func (r allServedRegistry) Get(string) (accounts.Account, bool) { return r.account, true }
 func (allServedRegistry) IsComplete() bool                      { return true }
-func (allServedRegistry) IsReleased(string) bool                { return false }
+func (allServedRegistry) IsReturned(string) bool                { return false }
 
 // newServiceWithAgents returns a Service with the given number of agents. Each agent is in its own zone and serves two
 // accounts.

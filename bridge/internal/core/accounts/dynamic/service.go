@@ -40,8 +40,8 @@ type Registry interface {
 	CheckGroupNameConflict(ctx context.Context, name string) (reason string, err error)
 	// BuiltIn returns the index of Clouddriver's built-in accounts.
 	BuiltIn() *builtin.Index
-	// IsReleased reports whether an account was handed back to Clouddriver's built-in provider.
-	IsReleased(name string) bool
+	// IsReturned reports whether an account was returned to Clouddriver's built-in provider.
+	IsReturned(name string) bool
 	// NotifyChanged signals that the set of accounts visible to Clouddriver has changed.
 	NotifyChanged()
 	// RemoveDynamic removes an account, or returns it to the built-in provider. A later call resumes the wait.

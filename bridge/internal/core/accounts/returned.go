@@ -1,0 +1,98 @@
+package accounts
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/shell"
+)
+
+// The CLI, the admin API and messages keep their word for a return: "fairlead account release".
+
+// Return is like Remove, but agents that declare the account are then rejected until ResumeAccount is called. It
+// returns the number of deleted rows and whether the account existed.
+func (r *Registry) Return(ctx context.Context, name string) (deleted int, found bool, err error) {
+	needsReturn, err := r.needsReturn(ctx, name)
+	if err != nil {
+		return 0, false, err
+	}
+	if needsReturn {
+		return 0, true, r.returnAccount(ctx, name, store.CauseExplicitReturn)
+	}
+	if !r.Has(name) { // The account is unknown or already returned. Any cached rows are Clouddriver's.
+		return 0, r.IsReturned(name), nil
+	}
+
+	if err := r.builtIn.RetainReservation(ctx, name); err != nil {
+		return 0, true, err
+	}
+	if err := r.opts.Store.MarkReturned(ctx, name); err != nil {
+		return 0, true, err
+	}
+	if err := r.pollAfter(ctx, time.Now()); err != nil {
+		return 0, true, err
+	}
+	return r.removeImmediately(ctx, name)
+}
+
+// ResumeAccount undoes Return or Pause, or cancels a pending return, so that an agent can cache the account again. It
+// reports whether there was anything to undo.
+func (r *Registry) ResumeAccount(ctx context.Context, name string) (found bool, err error) {
+	wasReturning, err := r.cancelReturn(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	wasPaused, err := r.Unpause(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	wasReturned, err := r.opts.Store.ResumeAccount(ctx, name)
+	if err != nil || !wasReturned {
+		return wasReturning || wasPaused, err
+	}
+
+	r.opts.Log.Info("account resumed", "account", name)
+	return true, r.pollAfter(ctx, time.Now())
+}
+
+// ReturnedAccounts returns the accounts that were returned to Clouddriver's built-in provider, with the time of
+// each return.
+func (r *Registry) ReturnedAccounts() map[string]time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.returnedAt)
+}
+
+// IsReturned reports whether an account was returned to Clouddriver's built-in provider.
+func (r *Registry) IsReturned(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, returned := r.returnedAt[name]
+	return returned
+}
+
+// checkNotReturned returns the reason to reject an account that was returned to Clouddriver's built-in provider. It
+// returns "" for any other account.
+func (r *Registry) checkNotReturned(name string) string {
+	if !r.IsReturned(name) {
+		return ""
+	}
+	return fmt.Sprintf(`account %q was released to Clouddriver's built-in Kubernetes provider; run "fairlead account resume %s" to return it to its agent`, name, shell.Quote(name))
+}
+
+// setReturnedAccounts replaces r.returnedAt, and notifies watchers if the set of names has changed. The caller must
+// hold r.mu.
+func (r *Registry) setReturnedAccounts(returned map[string]int64) {
+	next := millisToTimes(returned)
+	changed := sets.KeySet(r.returnedAt).SymmetricDifference(sets.KeySet(next))
+	r.returnedAt = next
+	if len(changed) > 0 {
+		r.changedNames.Add(changed.UnsortedList()...)
+		r.notifyChangedLocked()
+	}
+}
