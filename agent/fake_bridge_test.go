@@ -74,7 +74,7 @@ func (b *fakeBridge) Inventory(stream agentv1.AgentService_InventoryServer) erro
 			responses = append(responses, &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: want}})
 		}
 		if d := f.GetDigest(); d != nil {
-			// Only the first digest of a group differs, so that the resync is not repeated.
+			// Only the first digest of a row group differs, so that the resync is not repeated.
 			b.mu.Lock()
 			name := account + " " + d.GetGroup().String()
 			b.counts[name]++

@@ -10,24 +10,24 @@ import (
 // Records adapts an inventory to the link.Records interface.
 type Records struct{ Inventory *cats.Inventory }
 
-// Groups implements link.Records.
+// Groups implements link.Records, whose released names call a row group a group.
 func (r Records) Groups() []*linkv1.Group {
-	groups := r.Inventory.Groups()
-	list := make([]*linkv1.Group, 0, len(groups))
-	for _, g := range groups {
-		list = append(list, GroupToProto(g))
+	rowGroups := r.Inventory.Groups()
+	list := make([]*linkv1.Group, 0, len(rowGroups))
+	for _, g := range rowGroups {
+		list = append(list, RowGroupToProto(g))
 	}
 	return list
 }
 
 // Digest implements link.Records.
 func (r Records) Digest(g *linkv1.Group) (count, xor uint64) {
-	return r.Inventory.Digest(GroupFromProto(g))
+	return r.Inventory.Digest(RowGroupFromProto(g))
 }
 
 // Page implements link.Records.
 func (r Records) Page(g *linkv1.Group, after string, limit int) []*linkv1.Entry {
-	entries := r.Inventory.Page(GroupFromProto(g), after, limit)
+	entries := r.Inventory.Page(RowGroupFromProto(g), after, limit)
 	list := make([]*linkv1.Entry, 0, len(entries))
 	for _, e := range entries {
 		list = append(list, &linkv1.Entry{Key: e.Key, Hash: e.Hash})
@@ -37,20 +37,20 @@ func (r Records) Page(g *linkv1.Group, after string, limit int) []*linkv1.Entry 
 
 // Change implements link.Records.
 func (r Records) Change(g *linkv1.Group, key string) (*linkv1.Change, bool) {
-	c, ok := r.Inventory.Change(GroupFromProto(g), key)
+	c, ok := r.Inventory.Change(RowGroupFromProto(g), key)
 	if !ok {
 		return nil, false
 	}
 	return ChangesToProto([]cats.Change{c})[0], true
 }
 
-// GroupToProto converts a row group to its protobuf message.
-func GroupToProto(g cats.Group) *linkv1.Group {
+// RowGroupToProto converts a row group to its protobuf message.
+func RowGroupToProto(g cats.Group) *linkv1.Group {
 	return &linkv1.Group{Type: string(g.Type), RelType: string(g.RelType)}
 }
 
-// GroupFromProto converts a protobuf message to a row group.
-func GroupFromProto(g *linkv1.Group) cats.Group {
+// RowGroupFromProto converts a protobuf message to a row group.
+func RowGroupFromProto(g *linkv1.Group) cats.Group {
 	return cats.Group{Type: cats.Type(g.GetType()), RelType: cats.Type(g.GetRelType())}
 }
 

@@ -179,7 +179,7 @@ func (s *Session) Collectors() []prometheus.Collector {
 				return float64(value(s.stateMachine.Ledger()))
 			})
 	}
-	unsettled := func(name, help string, value func(groups, items int) int) prometheus.Collector {
+	unsettled := func(name, help string, value func(rowGroups, items int) int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "fairlead_agent_" + name, Help: help},
 			func() float64 {
 				s.mu.Lock()
@@ -190,7 +190,8 @@ func (s *Session) Collectors() []prometheus.Collector {
 	m := &s.metrics
 	return []prometheus.Collector{
 		unsettled("kinds_differing",
-			"Kinds whose cached rows or links still differ from the cluster after a resync.", func(groups, _ int) int { return groups }),
+			"Kinds whose cached rows or links still differ from the cluster after a resync.",
+			func(rowGroups, _ int) int { return rowGroups }),
 		unsettled("rows_missing",
 			"Rows and links missing from the cache because they cannot be stored. The agent log shows their names.",
 			func(_, items int) int { return items }),

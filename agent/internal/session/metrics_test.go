@@ -47,10 +47,10 @@ func TestMetrics_RecordCommittedEvents(t *testing.T) {
 	}
 	must.ReceiveFirst(t, waitTimeout, "the digest of pods", inventory.up, func(f *linkv1.InventoryUp) bool {
 		ack(f)
-		group := f.GetDigest().GetGroup()
+		rowGroup := f.GetDigest().GetGroup()
 		inventory.mustSend(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: &linkv1.Verdict{
-			Account: "a", Epoch: 1, Seq: f.GetSeq(), Group: group, Equal: true}}})
-		return group.GetType() == "pod"
+			Account: "a", Epoch: 1, Seq: f.GetSeq(), Group: rowGroup, Equal: true}}})
+		return rowGroup.GetType() == "pod"
 	})
 	if err := sink.Put(t.Context(), newPod("one", "first")); err != nil {
 		t.Fatal(err)

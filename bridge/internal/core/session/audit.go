@@ -189,6 +189,6 @@ func (s *Service) groupsToAudit(target auditTarget) []*linkv1.Group {
 		return groups
 	}
 	return slices.DeleteFunc(groups, func(g *linkv1.Group) bool {
-		return !target.onlyGroups[catslink.GroupFromProto(g)]
+		return !target.onlyGroups[catslink.RowGroupFromProto(g)]
 	})
 }

@@ -129,9 +129,9 @@ func (sess *session) applyEvent(n link.Note) {
 		return
 	case link.NoteDiffers:
 		if n.IsUnexpected {
-			sess.service.auditEvidence.recordDifference(n.Account, catslink.GroupFromProto(n.Group))
+			sess.service.auditEvidence.recordDifference(n.Account, catslink.RowGroupFromProto(n.Group))
 		}
-		wasInSync := sess.accounts.get(n.Account).rowGroups.isInSync(catslink.GroupFromProto(n.Group))
+		wasInSync := sess.accounts.get(n.Account).rowGroups.isInSync(catslink.RowGroupFromProto(n.Group))
 		sess.setRowGroupInSync(n.Account, n.Group, false)
 		if !wasInSync {
 			return // Skip the log line: after an attach, thousands of row groups can differ.
@@ -161,7 +161,7 @@ func (sess *session) setRowGroupInSync(account string, g *linkv1.Group, inSync b
 	if state.rowGroups == nil {
 		state.rowGroups = rowGroupStates{}
 	}
-	group := unique.Make(catslink.GroupFromProto(g))
+	group := unique.Make(catslink.RowGroupFromProto(g))
 	before, known := state.rowGroups[group]
 	state.rowGroups[group] = inSync
 	return !known || before != inSync

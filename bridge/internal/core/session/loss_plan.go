@@ -86,7 +86,7 @@ func planLossCheck(candidates []lossCandidate, samples map[cats.Group]groupSampl
 			}
 			isSampled := samples[group].account == c.account && rand.N(cost) < maxSampleItems
 			if isInBudget || isSampled {
-				plan[c.account] = append(plan[c.account], catslink.GroupToProto(group))
+				plan[c.account] = append(plan[c.account], catslink.RowGroupToProto(group))
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func (s *Service) queueLoss(n link.Note) {
 	if !s.repairsCache() {
 		return
 	}
-	if isApplicationRows(catslink.GroupFromProto(n.Group)) {
+	if isApplicationRows(catslink.RowGroupFromProto(n.Group)) {
 		s.pending.lossSuspects.Add(n.Account)
 		return
 	}

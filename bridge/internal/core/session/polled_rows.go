@@ -71,7 +71,7 @@ func (sess *session) schedulePolledRowDeletion(account string, groups []*linkv1.
 	sess.updateStateMachine(func(now time.Time) {
 		for _, g := range groups {
 			state := sess.accounts.get(account)
-			if !state.rowGroups.isInSync(catslink.GroupFromProto(g)) {
+			if !state.rowGroups.isInSync(catslink.RowGroupFromProto(g)) {
 				sess.stateMachine.RequestComparison(now, account, g)
 				continue
 			}

@@ -177,7 +177,7 @@ func (r *cacheRepair) isInSync(state accountState) bool {
 		}
 	}
 	for _, stored := range r.storedGroups {
-		group := catslink.GroupFromProto(stored)
+		group := catslink.RowGroupFromProto(stored)
 		if !groups.isInSync(group) && state.canCompare(group) {
 			return false
 		}
@@ -245,7 +245,7 @@ func (sess *session) updateRepair(n link.Note) {
 		}
 		r.hasOnlyOwnRows = false
 		r.confirmations, r.confirmingGroup = 0, cats.Group{}
-	case n.What == link.NoteChecked && catslink.GroupFromProto(n.Group) == r.confirmingGroup:
+	case n.What == link.NoteChecked && catslink.RowGroupFromProto(n.Group) == r.confirmingGroup:
 		r.confirmations, r.confirmingGroup = r.confirmations+1, cats.Group{}
 	}
 }

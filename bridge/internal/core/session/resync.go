@@ -88,7 +88,7 @@ func (s *Service) ResyncIfAttached(ctx context.Context, account, kind string) (*
 func firstRowGroupName(pending map[cats.Group]*adminv1.ResyncedGroup) string {
 	names := make([]string, 0, len(pending))
 	for g := range pending {
-		names = append(names, rowGroupName(catslink.GroupToProto(g)))
+		names = append(names, rowGroupName(catslink.RowGroupToProto(g)))
 	}
 	slices.Sort(names)
 	return names[0]
@@ -137,7 +137,7 @@ func (sess *session) beginComparison(now time.Time, account string, r *resyncReq
 		}
 		// The changes from a list reach the database before the comparison, which therefore cannot see them.
 		changed := g.GetRelType() == "" && slices.Contains(r.relisted.GetChangedTypes(), g.GetType())
-		r.pendingRowGroups[catslink.GroupFromProto(g)] = &adminv1.ResyncedGroup{Kind: g.GetType(),
+		r.pendingRowGroups[catslink.RowGroupFromProto(g)] = &adminv1.ResyncedGroup{Kind: g.GetType(),
 			LinkedKind: g.GetRelType(), Differed: changed}
 	}
 	switch {
@@ -176,7 +176,7 @@ func (sess *session) updateResync(n link.Note) {
 	if r == nil {
 		return
 	}
-	key := catslink.GroupFromProto(n.Group)
+	key := catslink.RowGroupFromProto(n.Group)
 	g := r.pendingRowGroups[key]
 	switch {
 	case n.What == link.NoteDetached || n.What == link.NoteWithdrawn:
@@ -204,7 +204,7 @@ func (sess *session) digestVerifyMode(act link.ReadDigest) cache.VerifyMode {
 	switch {
 	case act.Verify:
 		return cache.VerifyAlways
-	case r != nil && r.pendingRowGroups[catslink.GroupFromProto(act.Group)] != nil:
+	case r != nil && r.pendingRowGroups[catslink.RowGroupFromProto(act.Group)] != nil:
 		return cache.VerifyAlways
 	case act.First || sess.service.verifiesSeparately():
 		return cache.VerifyNever
