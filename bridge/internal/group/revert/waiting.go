@@ -119,17 +119,17 @@ func (rv *Reverter) review(ctx context.Context, id string) error {
 	ctx = call.WithCaller(ctx, existing.Detail.Caller)
 	req := &rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: id}, resumed: map[string]bool{}}
 	r := rv.newRollbackRun(ctx, req, target, existing)
-	facts, err := r.readReviewFacts(ctx)
+	input, err := r.readReviewInput(ctx)
 	if err != nil {
 		return err
 	}
-	hasChanged := r.revise(report, facts)
+	hasChanged := r.revise(report, input)
 	if hasChanged {
 		rv.Log.Warn("incomplete rollback updated", "group", target.Row.Group, "rollout", id, "result", report.Message())
 		return rv.Journal.ReviseReport(ctx, existing.Row, report)
 	}
 
-	for _, name := range facts.available {
+	for _, name := range input.available {
 		if !r.later.IsBusy(name) {
 			req.resumed[name] = true
 		}
@@ -145,8 +145,9 @@ func (rv *Reverter) review(ctx context.Context, id string) error {
 	return err
 }
 
-// reviewFacts is what a review has read, in addition to rollbackRun.later.
-type reviewFacts struct {
+// reviewInput is the current state that decides whether to revise an incomplete rollback, together with
+// rollbackRun.later.
+type reviewInput struct {
 	// available is the result of findAvailableMembers.
 	available []string
 	// otherRollbacks has the rollbacks that members need in addition to this one, by the ID of their rollout.
@@ -155,8 +156,8 @@ type reviewFacts struct {
 	restoredAt int64
 }
 
-func (r *rollbackRun) readReviewFacts(ctx context.Context) (facts reviewFacts, err error) {
-	facts.available = r.findAvailableMembers(ctx)
+func (r *rollbackRun) readReviewInput(ctx context.Context) (input reviewInput, err error) {
+	input.available = r.findAvailableMembers(ctx)
 
 	var others []store.Rollout
 	for _, m := range r.existing.Summary.Rollback.Members {
@@ -164,25 +165,25 @@ func (r *rollbackRun) readReviewFacts(ctx context.Context) (facts reviewFacts, e
 			others = append(others, store.Rollout{ID: m.OtherRolloutID, StartedWaveCount: 1})
 		}
 	}
-	facts.otherRollbacks, err = r.Journal.FindRollbacks(ctx, others)
-	err = errors.Join(err, r.loadLaterChanges(ctx, facts.available...))
+	input.otherRollbacks, err = r.Journal.FindRollbacks(ctx, others)
+	err = errors.Join(err, r.loadLaterChanges(ctx, input.available...))
 	if err != nil {
-		return facts, err
+		return input, err
 	}
 
 	// Read this last, because the agent of an available member may have revealed a database restore.
-	facts.restoredAt, err = r.DesiredState.RestoredAt(ctx)
-	return facts, err
+	input.restoredAt, err = r.DesiredState.RestoredAt(ctx)
+	return input, err
 }
 
 // revise updates the members whose result has changed without another attempt, and reports whether there are any.
-func (r *rollbackRun) revise(report *rollback.Report, facts reviewFacts) (hasChanged bool) {
+func (r *rollbackRun) revise(report *rollback.Report, input reviewInput) (hasChanged bool) {
 	if row := r.existing.Row; row.StopCode == reasoncode.Aborted { // The abort arrived just before the last save.
 		report.Abort(row.StopReason)
 		return true
 	}
 	for i := range report.Members {
-		isRevised := r.reviseMember(&report.Members[i], report.WaitLimit, facts)
+		isRevised := r.reviseMember(&report.Members[i], report.WaitLimit, input)
 		if isRevised {
 			hasChanged = true
 		}
@@ -192,13 +193,13 @@ func (r *rollbackRun) revise(report *rollback.Report, facts reviewFacts) (hasCha
 }
 
 // reviseMember applies the first rule that matches an unresolved member, and reports whether there was one.
-func (r *rollbackRun) reviseMember(m *rollback.MemberResult, waitLimit time.Duration, facts reviewFacts) bool {
+func (r *rollbackRun) reviseMember(m *rollback.MemberResult, waitLimit time.Duration, input reviewInput) bool {
 	if !m.IsUnresolved() {
 		return false
 	}
 
 	// The member only needed the rollback of another rollout, which has now succeeded there.
-	other := facts.otherRollbacks[m.OtherRolloutID].FindMember(m.Name)
+	other := input.otherRollbacks[m.OtherRolloutID].FindMember(m.Name)
 	if other.IsRestored() && !other.NeedsOtherRollback {
 		copyState(m, other)
 		m.NeedsOtherRollback = false
@@ -218,14 +219,14 @@ func (r *rollbackRun) reviseMember(m *rollback.MemberResult, waitLimit time.Dura
 		return true
 	}
 
-	predatesRestore := facts.restoredAt > 0 && r.requestedAt().UnixMilli() <= facts.restoredAt
+	predatesRestore := input.restoredAt > 0 && r.requestedAt().UnixMilli() <= input.restoredAt
 	if m.IsWaiting && predatesRestore {
 		m.EndWait(reasoncode.DatabaseRestored,
 			"the database was restored, so the release may have been deployed again; stopped waiting")
 		return true
 	}
 
-	if m.AwaitsRollout && !r.later.IsBusy(m.Name) && !slices.Contains(facts.available, m.Name) {
+	if m.AwaitsRollout && !r.later.IsBusy(m.Name) && !slices.Contains(input.available, m.Name) {
 		m.AwaitsRollout = false
 		m.ReasonCode = reasoncode.Unreachable
 		m.Reason = "the newer rollout has ended; waiting for the cluster"

@@ -64,7 +64,7 @@ func (p *planner) skipRejected(items []*item, m rollout.Member, failedKey string
 		return 0
 	}
 	for _, it := range items {
-		hasFailed := !it.hasProblem() && it.ownsKey(failedKey)
+		hasFailed := !it.hasProblem() && it.matchesObjectOrJob(failedKey)
 		if !hasFailed && !it.isUnreadable() {
 			continue
 		}
@@ -76,8 +76,8 @@ func (p *planner) skipRejected(items []*item, m rollout.Member, failedKey string
 	return count
 }
 
-// ownsKey reports whether a key is that of the item's object or of one of its verification Jobs.
-func (it *item) ownsKey(key string) bool {
+// matchesObjectOrJob reports whether a key is that of the item's object or of one of its verification Jobs.
+func (it *item) matchesObjectOrJob(key string) bool {
 	return it.Object.Key == key ||
 		slices.ContainsFunc(it.jobKeys, func(job string) bool { return strings.HasPrefix(key, job) })
 }
