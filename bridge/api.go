@@ -23,15 +23,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/admin/console"
 	"github.com/fairlead/fairlead/bridge/internal/admin/status"
 	"github.com/fairlead/fairlead/bridge/internal/admin/support"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity/sso"
-	"github.com/fairlead/fairlead/bridge/internal/core/operations/annotations"
-	"github.com/fairlead/fairlead/bridge/internal/core/operations/namespaces"
-	"github.com/fairlead/fairlead/bridge/internal/migrate/migration"
 	"github.com/fairlead/fairlead/internal/release"
-	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -59,167 +54,166 @@ type adminHandlers struct {
 
 var _ adminv1connect.AdminServiceHandler = adminHandlers{}
 
-// newAdmin creates the admin server, which serves the CLI, the console and the health probes.
-func (b *Bridge) newAdmin() (*admin.Server, error) {
-	audit := admin.NewAuditor(b.store, b.cfg.Name, b.log)
+// newServer creates the admin server, which serves the CLI, the console and the health probes.
+func (a *adminPart) newServer() (*admin.Server, error) {
+	audit := admin.NewAuditor(a.Store, a.Config.Name, a.Log)
 	dynamicAPI := &dynamicapi.DynamicAccountsHandler{
-		Accounts:       b.dynamicAccounts,
-		Registry:       b.accountRegistry,
-		Disabled:       b.cfg.Accounts.Dynamic.Disabled,
-		AllowedServers: b.cfg.Accounts.Dynamic.Servers,
-		Kubeconfigs:    b.accountScanner,
-		ScanResults:    b.accountScanner.Results,
+		Accounts:       a.DynamicAccounts,
+		Registry:       a.Registry,
+		Disabled:       a.Config.Accounts.Dynamic.Disabled,
+		AllowedServers: a.Config.Accounts.Dynamic.Servers,
+		Kubeconfigs:    a.migrations.scanner,
+		ScanResults:    a.migrations.scanner.Results,
 		Audit:          audit,
 	}
-	b.agentUpgrader = &agentupgrade.Upgrader{BridgeName: b.cfg.Name, BridgeVersion: Version(),
-		Directory: b.directory, Accounts: b.accountDeclarations, Runner: b.countingRunner,
-		CheckFreeze: b.freezes.Check, Store: b.store, Log: b.log,
+	a.agentUpgrader = &agentupgrade.Upgrader{BridgeName: a.Config.Name, BridgeVersion: Version(),
+		Directory: a.Directory, Accounts: a.accountDeclarations, Runner: a.Runner,
+		CheckFreeze: a.Freezes.Check, Store: a.Store, Log: a.Log,
 		SetsCacheFields: func(name string) bool {
-			account, _ := b.accountRegistry.Get(name)
+			account, _ := a.Registry.Get(name)
 			return account.Facts.GetCacheFields() != ""
 		}}
 	agentsAPI := &agentsapi.AgentsHandler{
-		BridgeName: b.cfg.Name,
-		Version:    b.version,
-		Directory:  b.directory,
-		Sessions:   b.sessionService,
-		Log:        b.log,
-		Upgrader:   b.agentUpgrader,
+		BridgeName: a.Config.Name,
+		Version:    a.Version,
+		Directory:  a.Directory,
+		Sessions:   a.Sessions,
+		Log:        a.Log,
+		Upgrader:   a.agentUpgrader,
 	}
 	armoryAPI := &armory.API{
-		Database:              b.store,
-		Accounts:              b.accountRegistry,
-		DynamicAccounts:       b.dynamicAccounts,
+		Database:              a.Store,
+		Accounts:              a.Registry,
+		DynamicAccounts:       a.DynamicAccounts,
 		DynamicHandler:        dynamicAPI,
-		GetClouddriverAccount: b.accountScanner.GetAccount,
-		GetAccountOrigin:      b.accountScanner.OriginOf,
+		GetClouddriverAccount: a.migrations.scanner.GetAccount,
+		GetAccountOrigin:      a.migrations.scanner.OriginOf,
 		CloseAgentSessions:    agentsAPI.Disconnect,
 		Audit:                 audit,
 	}
-	groups := &groupapi.GroupsHandler{Groups: b.groups, Registry: b.groupRegistry, Store: b.store}
+	groups := &groupapi.GroupsHandler{Groups: a.groups.Groups, Registry: a.groups.definitions, Store: a.Store}
 	freezeAPI := &operationsapi.FreezeHandler{
-		Freezes:            b.freezes,
-		RegisteredAccounts: catalog.RegistryWithGroups{Registry: b.accountRegistry, Groups: b.groups}.List,
+		Freezes:            a.Freezes,
+		RegisteredAccounts: a.ListWithGroups,
 		AuthorizeGroup:     groups.AuthorizeFreeze,
 	}
 	accountsAPI := &accountsapi.AccountsHandler{
-		BridgeName:            b.cfg.Name,
-		AgentsAddress:         b.trustManager.AgentsAddress(),
-		Registry:              b.accountRegistry,
-		DynamicAccounts:       b.dynamicAccounts,
-		Rejections:            b.rejections,
-		TeamTokenPatterns:     b.trustManager.Tokens().TeamTokenPatterns,
-		Retention:             b.accountRegistry.Retention,
-		Lockouts:              b.trustManager.Tokens().Lockouts,
-		IsBuiltIn:             b.accountRegistry.BuiltIn().IsReported,
-		KindSyncStatus:        b.sessionService.KindStatus,
-		QueryPeerKindStatus:   b.peerClient.Kinds,
-		Repairs:               b.restoreDetector.RepairsOf,
-		Epochs:                b.store.AccountEpochs,
-		CannotPublishSessions: b.directory.CannotPublish,
-		CanRollBackCA:         b.trustManager.CanRollBackCA,
-		PollProblem:           b.pollTracker.AccountProblem,
+		BridgeName:            a.Config.Name,
+		AgentsAddress:         a.Trust.AgentsAddress(),
+		Registry:              a.Registry,
+		DynamicAccounts:       a.DynamicAccounts,
+		Rejections:            a.Rejections,
+		TeamTokenPatterns:     a.Trust.Tokens().TeamTokenPatterns,
+		Retention:             a.Registry.Retention,
+		Lockouts:              a.Trust.Tokens().Lockouts,
+		IsBuiltIn:             a.Registry.BuiltIn().IsReported,
+		KindSyncStatus:        a.Sessions.KindStatus,
+		QueryPeerKindStatus:   a.Peers.Kinds,
+		Repairs:               a.RestoreDetector.RepairsOf,
+		Epochs:                a.Store.AccountEpochs,
+		CannotPublishSessions: a.Directory.CannotPublish,
+		CanRollBackCA:         a.Trust.CanRollBackCA,
+		PollProblem:           a.Polls.AccountProblem,
 		ActiveFreeze:          freezeAPI.ActiveFreeze,
-		Log:                   b.log,
+		Log:                   a.Log,
 	}
-	replacements := &accountsapi.ReplacementHandler{Registry: b.accountRegistry, Handover: b.handover}
-	singleAccounts := namespaces.Guard{Next: b.countingRunner, Accounts: b.groups.Directory.Accounts}
-	b.statusAPI = b.newStatusAPI(accountsAPI.WithoutCacheDetails())
+	replacements := &accountsapi.ReplacementHandler{Registry: a.Registry, Handover: a.migrations.handover}
+	a.statusAPI = a.newStatusAPI(accountsAPI.WithoutCacheDetails())
 	handlers := adminHandlers{
 		Auditor:       audit,
-		StatusHandler: b.statusAPI,
-		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: b.store.CountOperationsPerMinute,
-			CommitLatencies: b.agentMetrics.CommitLatencies},
-		ApplicationsHandler: b.newViewsAPI(),
+		StatusHandler: a.statusAPI,
+		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: a.Store.CountOperationsPerMinute,
+			CommitLatencies: a.AgentMetrics.CommitLatencies},
+		ApplicationsHandler: a.newViewsAPI(),
 		ReplacementHandler:  replacements,
 		AccountsHandler:     accountsAPI,
 		RemovalHandler: &accountsapi.RemovalHandler{
-			Registry:        b.accountRegistry,
-			DynamicAccounts: b.dynamicAccounts,
-			Groups:          b.groups.Directory,
-			LoadTokens:      b.trustManager.Tokens().List,
+			Registry:        a.Registry,
+			DynamicAccounts: a.DynamicAccounts,
+			Groups:          a.groups.Directory,
+			LoadTokens:      a.Trust.Tokens().List,
 		},
 		CachingHandler: &accountsapi.CachingHandler{
-			Handover:          b.handover,
-			Registry:          b.accountRegistry,
-			RestoreKubeconfig: b.accountScanner.RestoreIfReferenced,
-			Resync:            b.sessionService.ResyncIfAttached,
-			ResyncOnPeers:     b.peerClient.Resync,
-			Log:               b.log,
+			Handover:          a.migrations.handover,
+			Registry:          a.Registry,
+			RestoreKubeconfig: a.migrations.scanner.RestoreIfReferenced,
+			Resync:            a.Sessions.ResyncIfAttached,
+			ResyncOnPeers:     a.Peers.Resync,
+			Log:               a.Log,
 		},
 		AgentsHandler:          agentsAPI,
 		DynamicAccountsHandler: dynamicAPI,
 		API:                    armoryAPI,
-		WavesHandler: &migrationapi.WavesHandler{Service: b.newMigrationService(),
+		WavesHandler: &migrationapi.WavesHandler{Service: a.migrations.newWaveService(),
 			ValidateAccountCount: dynamicAPI.ValidateAccountCount},
 		IdentitiesHandler: &identityapi.IdentitiesHandler{
-			Tokens:      b.trustManager.Tokens(),
-			Trust:       b.trustManager,
+			Tokens:      a.Trust.Tokens(),
+			Trust:       a.Trust,
 			PrepareJoin: replacements.PrepareJoin,
-			Log:         b.log,
+			Log:         a.Log,
 		},
 		OperationsHandler: &operationsapi.OperationsHandler{
-			History:     b.store,
-			Modes:       b.operationModes,
-			Accounts:    b.accountRegistry,
+			History:     a.Store,
+			Modes:       a.Modes,
+			Accounts:    a.Registry,
 			Groups:      groups,
-			Runner:      annotations.Guard{Next: singleAccounts},
-			GroupRunner: b.groupRunner(),
+			Runner:      a.Dispatcher.WithoutGroups(),
+			GroupRunner: a.Dispatcher,
 			Audit:       audit,
-			Log:         b.log,
+			Log:         a.Log,
 		},
 		FreezeHandler: freezeAPI,
 		GroupsHandler: groups,
 		ReceiptsHandler: &operationsapi.ReceiptsHandler{
-			ListMutations: b.store.MutatingOperations,
+			ListMutations: a.Store.MutatingOperations,
 			LoadSigningKey: func(ctx context.Context) (ed25519.PrivateKey, error) {
-				return identity.LoadOrCreateReceiptKey(ctx, b.store, b.keyring)
+				return identity.LoadOrCreateReceiptKey(ctx, a.Store, a.Keyring)
 			},
 		},
 	}
 	return admin.New(admin.Options{
-		Address:        b.cfg.Admin.Address,
-		TokenFile:      b.cfg.Admin.TokenFile,
-		Certificate:    b.trustManager.Certificate,
-		AllowPlaintext: b.cfg.Admin.Plaintext,
-		Tokens:         b.trustManager.Tokens(),
-		OIDC:           b.trustManager.UserAuthenticator(),
-		SSO:            b.trustManager.SSOClient(),
-		CLILogin:       b.cfg.Admin.CLILoginSettings(),
+		Address:        a.Config.Admin.Address,
+		TokenFile:      a.Config.Admin.TokenFile,
+		Certificate:    a.Trust.Certificate,
+		AllowPlaintext: a.Config.Admin.Plaintext,
+		Tokens:         a.Trust.Tokens(),
+		OIDC:           a.Trust.UserAuthenticator(),
+		SSO:            a.Trust.SSOClient(),
+		CLILogin:       a.Config.Admin.CLILoginSettings(),
 		Audit:          audit,
-		Fleet:          identity.Fleet{Accounts: b.accountDeclarations, Groups: b.groups.Directory.Visibilities},
+		Fleet:          identity.Fleet{Accounts: a.accountDeclarations, Groups: a.groups.Directory.Visibilities},
 		Probes: admin.Probes{
-			IsSidecar:     b.cfg.IsSidecar,
-			Ready:         b.statusMonitor.Readiness,
-			Problems:      b.statusMonitor.Problems,
-			CheckDatabase: b.statusMonitor.CheckDatabase,
+			IsSidecar:     a.Config.IsSidecar,
+			Ready:         a.statusMonitor.Readiness,
+			Problems:      a.statusMonitor.Problems,
+			CheckDatabase: a.statusMonitor.CheckDatabase,
 		},
 		NewConnectHandler: func(options ...connect.HandlerOption) (string, http.Handler) {
-			service := adaptToCacheMode(handlers, b.cfg.Cache.IsPolling())
+			service := adaptToCacheMode(handlers, a.Config.Cache.IsPolling())
 			return adminv1connect.NewAdminServiceHandler(service, options...)
 		},
 		Routes: append(dynamicAPI.Routes(), armoryAPI.Routes()...),
 		Console: admin.Console{Path: console.PathPrefix, Handler: func(backend admin.ConsoleBackend) http.Handler {
 			return console.New(console.Options{
-				BridgeName: b.cfg.Name,
-				Version:    b.version,
+				BridgeName: a.Config.Name,
+				Version:    a.Version,
 				NoAgentReason: func(account, zone string) string {
-					return dynamic.CheckPlacement(account, zone, b.dynamicAccounts.Agents())
+					return dynamic.CheckPlacement(account, zone, a.DynamicAccounts.Agents())
 				},
-				DeckURL:     b.cfg.Deck.URL,
-				Polling:     b.cfg.Cache.IsPolling(),
-				Encrypter:   b.keyring,
-				SSO:         b.consoleSSOClient(),
-				ExternalURL: b.cfg.Admin.ExternalURL,
-				Log:         b.log,
+				DeckURL:     a.Config.Deck.URL,
+				Polling:     a.Config.Cache.IsPolling(),
+				Encrypter:   a.Keyring,
+				SSO:         a.consoleSSOClient(),
+				ExternalURL: a.Config.Admin.ExternalURL,
+				Log:         a.Log,
 			}, backend).Handler()
 		}},
-		Log: b.log,
+		Log: a.Log,
 	})
 }
 
-// adaptToCacheMode returns the admin API for the bridge's cache.mode. As a method of Bridge, its signature would slow
-// the compilation of every package that uses a Bridge (see package adminclient).
+// adaptToCacheMode returns the admin API for the bridge's cache.mode. As a method of adminPart, its signature would slow
+// the compilation of every package that imports this one (see package adminclient).
 func adaptToCacheMode(handlers adminHandlers, isPolling bool) adminv1connect.AdminServiceHandler {
 	if isPolling {
 		return pollingapi.Handler{AdminServiceHandler: handlers}
@@ -228,81 +222,53 @@ func adaptToCacheMode(handlers adminHandlers, isPolling bool) adminv1connect.Adm
 }
 
 // consoleSSOClient returns the console's client of the identity provider, or nil if the console has none.
-func (b *Bridge) consoleSSOClient() *sso.Client {
-	if b.cfg.Admin.SSO.ClientID == "" {
+func (a *adminPart) consoleSSOClient() *sso.Client {
+	if a.Config.Admin.SSO.ClientID == "" {
 		return nil
 	}
-	return b.trustManager.SSOClient()
+	return a.Trust.SSOClient()
 }
 
 // newStatusAPI creates the admin API handlers that return the status of this bridge.
-func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.StatusHandler {
+func (a *adminPart) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.StatusHandler {
 	return &statusapi.StatusHandler{
-		Config:    b.cfg,
-		Version:   b.version,
+		Config:    a.Config,
+		Version:   a.Version,
 		Release:   release.Current().Tag(),
-		StartedAt: b.startedAt,
-		Monitor:   b.statusMonitor,
-		Ownership: b.teamOwnership,
-		Manifests: &status.ManifestChecker{Store: b.store, Keyring: b.keyring},
+		StartedAt: a.StartedAt,
+		Monitor:   a.statusMonitor,
+		Ownership: a.migrations.ownership,
+		Manifests: &status.ManifestChecker{Store: a.Store, Keyring: a.Keyring},
 		SupportCollector: &support.Collector{
-			Config:    b.cfg,
-			Version:   b.version,
-			StartedAt: b.startedAt,
-			Store:     b.store,
-			Metrics:   b.metricsRegistry,
-			Log:       b.log,
+			Config:    a.Config,
+			Version:   a.Version,
+			StartedAt: a.StartedAt,
+			Store:     a.Store,
+			Metrics:   a.Metrics,
+			Log:       a.Log,
 		},
-		Store:         b.store,
-		Keyring:       b.keyring,
-		Trust:         b.trustManager,
-		Cache:         b.cache,
-		Handover:      b.handover,
-		Registry:      b.accountRegistry,
-		Directory:     b.directory,
-		Sessions:      b.sessionService,
-		Runner:        b.countingRunner,
-		Groups:        b.groups,
-		GroupRegistry: b.groupRegistry,
-		Plugin:        b.pluginServer,
-		Polls:         b.pollTracker,
+		Store:         a.Store,
+		Keyring:       a.Keyring,
+		Trust:         a.Trust,
+		Cache:         a.Cache,
+		Handover:      a.migrations.handover,
+		Registry:      a.Registry,
+		Directory:     a.Directory,
+		Sessions:      a.Sessions,
+		Runner:        a.Runner,
+		Groups:        a.groups.Groups,
+		GroupRegistry: a.groups.definitions,
+		Plugin:        a.Plugin,
+		Polls:         a.Polls,
 		AccountLister: accountLister,
-		Log:           b.log,
+		Log:           a.Log,
 	}
 }
 
-// newMigrationService creates the service that migrates accounts from the Armory Scale Agent or from Clouddriver.
-func (b *Bridge) newMigrationService() *migration.Service {
-	return migration.New(migration.Options{
-		Store:                   b.store,
-		Registry:                b.accountRegistry,
-		DynamicAccounts:         b.dynamicAccounts,
-		Handover:                b.handover,
-		Keyring:                 b.keyring,
-		AllowedServers:          b.cfg.Accounts.Dynamic.Servers,
-		OriginOf:                b.accountScanner.OriginOf,
-		GroupNames:              b.groupNames,
-		ListClouddriverAccounts: b.accountScanner.ListAccounts,
-		IsPluginActive:          b.pluginCallTracker.IsPluginConnected,
-		RestoreKubeconfig:       b.accountScanner.RestoreIfReferenced,
-		Polling:                 b.cfg.Cache.IsPolling(),
-		ClustersTable:           b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Clusters, false),
-		ApplicationsTable:       b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
-		Log:                     b.log,
-	})
-}
-
-func (b *Bridge) accountDeclarations() (declarations []*linkv1.Account, complete bool) {
-	all, complete := b.accountRegistry.ListWithoutSessions()
-	for _, a := range all {
-		declarations = append(declarations, a.Declaration)
+func (a *adminPart) accountDeclarations() (declarations []*linkv1.Account, complete bool) {
+	all, complete := a.Registry.ListWithoutSessions()
+	for _, account := range all {
+		declarations = append(declarations, account.Declaration)
 	}
 	return declarations, complete
-}
-
-func (b *Bridge) groupNames() (names []string) {
-	for _, spec := range b.groupRegistry.Specs() {
-		names = append(names, spec.Name)
-	}
-	return names
 }

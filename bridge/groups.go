@@ -4,91 +4,125 @@ import (
 	"context"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/catalog"
+	"github.com/fairlead/fairlead/bridge/internal/admin/api/deckapi"
+	"github.com/fairlead/fairlead/bridge/internal/core"
 	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pluginapi"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// buildGroups creates the circuit breaker, the group definitions and the group runner.
-func (b *Bridge) buildGroups() {
-	b.circuitBreaker = registry.NewCircuitBreaker(b.store, b.circuitBreakerPercent, b.metricsRegistry, b.log)
-	b.groupRegistry = registry.New(b.store, b.policies.Groups, config.ParseGroup, func() {
-		b.accountRegistry.NotifyChanged()
-		b.sessionService.ReevaluateRejectedAccounts() // A deleted group frees its name.
-	}, b.log)
-	b.groupRegistry.CheckBuiltInName = b.accountRegistry.BuiltIn().CheckGroup
-	b.groups = b.newGroups()
+// groupPart holds the components that serve groups.
+type groupPart struct {
+	*group.Groups
+
+	definitions *registry.Registry
 }
 
-// circuitBreakerPercent disables the circuit breaker, and so its periodic query, while there is no group to block.
-func (b *Bridge) circuitBreakerPercent() int {
-	if len(b.groupRegistry.Specs()) == 0 {
-		return 0
-	}
-	return b.policies.CircuitBreakerPercent()
+// groupDefinitions implements core.GroupDefinitions.
+type groupDefinitions struct {
+	*registry.Registry
+
+	names registry.NameIndex
 }
 
-// cachedGroups calls the registry of groups, which may be created after its callers.
-func (b *Bridge) cachedGroups() []groupspec.Spec { return b.groupRegistry.Specs() }
+func (d groupDefinitions) FindName(ctx context.Context, name string) (string, error) {
+	return d.names.FindGroupName(ctx, name)
+}
 
-// loadGroups returns the definitions of all groups, including those that another bridge has just stored.
-func (b *Bridge) loadGroups(ctx context.Context) ([]groupspec.Spec, error) {
-	if err := b.groupRegistry.Refresh(ctx); err != nil {
-		return nil, err
+// attachGroups creates the components that serve groups, and attaches them to the core.
+func attachGroups(c *core.Core) groupPart {
+	definitions := registry.New(c.Store, c.Policies.Groups, config.ParseGroup, func() {
+		c.Registry.NotifyChanged()
+		c.Sessions.ReevaluateRejectedAccounts() // A deleted group frees its name.
+	}, c.Log)
+	definitions.CheckBuiltInName = c.Registry.BuiltIn().CheckGroup
+	names := registry.NameIndex{Store: c.Store, ConfiguredSpecs: c.Policies.Groups}
+	breaker := newCircuitBreaker(c, definitions)
+	groups := newGroups(c, definitions, breaker)
+
+	c.AttachGroups(groupDefinitions{definitions, names}, groups, &pluginapi.Handler{
+		Server:     c.Plugin,
+		Rollouts:   groups,
+		TaskLeases: groups.Supervisor.TaskLeases,
+		DeckViews:  newDeckViews(c, groups),
+	})
+	c.AddTasks(core.UntilStopped, c.RefreshTask("groups", definitions.Refresh), breaker.Run,
+		groups.Supervisor.RunCleanup, groups.Reverter.Run, groups.Syncer.Jobs.Run)
+	c.AddTasks(core.UntilDrain, groups.AutoSyncer.Run)
+	return groupPart{Groups: groups, definitions: definitions}
+}
+
+// newCircuitBreaker creates the circuit breaker. It is disabled, and so is its periodic query, while there is no group
+// to block.
+func newCircuitBreaker(c *core.Core, definitions *registry.Registry) *registry.CircuitBreaker {
+	percent := func() int {
+		if len(definitions.Specs()) == 0 {
+			return 0
+		}
+		return c.Policies.CircuitBreakerPercent()
 	}
-	return b.groupRegistry.Specs(), nil
+	return registry.NewCircuitBreaker(c.Store, percent, c.Metrics, c.Log)
+}
+
+// newDeckViews creates the views that the Deck plugin shows.
+func newDeckViews(c *core.Core, groups *group.Groups) *deckapi.Views {
+	behind := &deckapi.BehindIndex{Monitor: groups.Monitor, DesiredState: groups.Desired}
+	return &deckapi.Views{
+		Groups:     groups.Directory,
+		Rollouts:   groups.Statuses,
+		Accounts:   c.Registry,
+		FindFreeze: c.Freezes.Lookup,
+		RolloutURL: c.Config.Admin.RolloutURL,
+		ListMissed: behind.List,
+	}
 }
 
 // newGroups creates the component that presents groups to Clouddriver as accounts and runs their rollouts.
-func (b *Bridge) newGroups() *group.Groups {
+func newGroups(c *core.Core, definitions *registry.Registry, breaker *registry.CircuitBreaker) *group.Groups {
 	return group.New(group.Options{
 		Directory: &registry.Directory{
-			Accounts: catalog.New(b.accountRegistry, b.policies.CachePolicy, b.dynamicAccounts),
-			Specs:    b.groupRegistry.Specs,
+			Accounts: c.Dispatcher.Accounts,
+			Specs:    definitions.Specs,
 			IsBuiltInName: func(name string) bool {
-				return b.accountRegistry.BuiltIn().IsContested(store.ReservationKey{Name: name, IsGroup: true})
+				return c.Registry.BuiltIn().IsContested(store.ReservationKey{Name: name, IsGroup: true})
 			},
 		},
 		Members: member.PoolOptions{
-			Runner: b.countingRunner,
+			Runner: c.Runner,
 			AgentProcessIDs: func(account string) (processes []string) {
-				for _, s := range slices.Concat(b.directory.LocalSessions(account),
-					b.directory.RemoteSessions(account)) {
+				for _, s := range slices.Concat(c.Directory.LocalSessions(account), c.Directory.RemoteSessions(account)) {
 					processes = append(processes, s.InstanceID)
 				}
 				slices.Sort(processes)
 				return slices.Compact(processes)
 			},
 			AgentCapabilities: func(account string) (levels []link.Capability) {
-				for _, s := range slices.Concat(b.directory.LocalSessions(account),
-					b.directory.RemoteSessions(account)) {
+				for _, s := range slices.Concat(c.Directory.LocalSessions(account), c.Directory.RemoteSessions(account)) {
 					levels = append(levels, link.Capability(s.Capability))
 				}
 				return levels
 			},
-			MaxOperations: b.maxOperations,
+			MaxOperations: c.MaxOperations,
 		},
-		Breaker: b.circuitBreaker,
-		Cache: groupCache{Writer: b.cache, registry: b.accountRegistry, polling: b.cfg.Cache.IsPolling(),
-			kindStatus: func(account string) (synced, pending []string) {
-				return b.sessionService.KindStatus(account)
-			}},
-		Journal:        b.store,
-		TaskLeases:     b.store,
-		History:        b.store,
-		Audit:          b.store,
-		DesiredState:   b.store,
-		DescribeFreeze: b.freezes.DescribeFreeze,
-		Encrypter:      b.keyring,
-		Prefetcher:     b.prefetcher,
-		HealthPolicy:   b.policies.Health,
-		BridgeName:     b.cfg.Name,
-		Metrics:        b.metricsRegistry,
-		Log:            b.log,
+		Breaker: breaker,
+		Cache: groupCache{Writer: c.Cache, registry: c.Registry, polling: c.Config.Cache.IsPolling(),
+			kindStatus: c.Sessions.KindStatus},
+		Journal:        c.Store,
+		TaskLeases:     c.Store,
+		History:        c.Store,
+		Audit:          c.Store,
+		DesiredState:   c.Store,
+		DescribeFreeze: c.Freezes.DescribeFreeze,
+		Encrypter:      c.Keyring,
+		Checker:        c.HealthChecker,
+		RolloutURL:     c.Config.Admin.RolloutURL,
+		HealthPolicy:   c.Policies.Health,
+		BridgeName:     c.Config.Name,
+		Metrics:        c.Metrics,
+		Log:            c.Log,
 	})
 }

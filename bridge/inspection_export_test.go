@@ -5,6 +5,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 )
 
-func (b *Bridge) Inspector() *inspect.Inspector { return b.inspector }
+func (b *Bridge) Inspector() *inspect.Inspector { return b.migrations.inspector }
 
-func (b *Bridge) AccountRegistry() *accounts.Registry { return b.accountRegistry }
+func (b *Bridge) AccountRegistry() *accounts.Registry { return b.core.Registry }

@@ -5,24 +5,24 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/admin/inventory"
 )
 
-func (b *Bridge) newInventoryIndex() *inventory.Index {
+func (a *adminPart) newInventoryIndex() *inventory.Index {
 	return inventory.New(inventory.Options{
-		Cache:          b.store,
-		TableNamespace: b.cfg.Cache.TableNamespace,
-		Writer:         b.cache,
-		Dialect:        b.store.Dialect(),
-		Log:            b.log,
+		Cache:          a.Store,
+		TableNamespace: a.Config.Cache.TableNamespace,
+		Writer:         a.Cache,
+		Dialect:        a.Store.Dialect(),
+		Log:            a.Log,
 	})
 }
 
 // newViewsAPI creates the admin API handlers that show applications and their resources.
-func (b *Bridge) newViewsAPI() *viewsapi.ApplicationsHandler {
+func (a *adminPart) newViewsAPI() *viewsapi.ApplicationsHandler {
 	return &viewsapi.ApplicationsHandler{
-		Cache:          b.store,
-		TableNamespace: b.cfg.Cache.TableNamespace,
-		Dialect:        b.store.Dialect(),
-		Index:          b.inventoryIndex,
-		Staleness:      viewsapi.StalenessFromRegistry(b.accountRegistry),
-		Policy:         b.policies.Health,
+		Cache:          a.Store,
+		TableNamespace: a.Config.Cache.TableNamespace,
+		Dialect:        a.Store.Dialect(),
+		Index:          a.inventoryIndex,
+		Staleness:      viewsapi.StalenessFromRegistry(a.Registry),
+		Policy:         a.Policies.Health,
 	}
 }

@@ -31,7 +31,7 @@ func TestGroupAccount_IntersectsPermissions(t *testing.T) {
 		for i, p := range c.members {
 			w.accounts[i].Declaration.Permissions = p
 		}
-		list, _ := w.groups().Directory.List()
+		list, _ := dispatcherOf(w.groups()).List()
 		problems := strings.Join(w.groups().Directory.Problems(), "")
 		if c.problem != "" {
 			if len(list) != len(c.members) || !strings.Contains(problems, c.problem) {
@@ -56,7 +56,7 @@ func TestGroupAccount_HiddenOnNameCollision(t *testing.T) {
 	w := newFixture(2)
 	w.specs = append(w.specs, groupspec.Spec{Name: "shop-00", Accounts: []string{"*"}}, groupspec.Spec{Name: "empty",
 		Accounts: []string{"x-*"}})
-	list, complete := w.groups().Directory.List()
+	list, complete := dispatcherOf(w.groups()).List()
 	if len(list) != 3 || !complete || list[2].Declaration.GetName() != "shops" {
 		t.Errorf("%v", list)
 	}
@@ -66,10 +66,10 @@ func TestGroupAccount_HiddenOnNameCollision(t *testing.T) {
 			t.Errorf("%s is not in\n%s", want, problems)
 		}
 	}
-	if _, found := w.groups().Directory.Find(t.Context(), "shops"); !found {
+	if _, found := dispatcherOf(w.groups()).Find(t.Context(), "shops"); !found {
 		t.Error("the group is not found")
 	}
-	if a, found := w.groups().Directory.Find(t.Context(), "shop-00"); !found || a.ClusterInfo != nil {
+	if a, found := dispatcherOf(w.groups()).Find(t.Context(), "shop-00"); !found || a.ClusterInfo != nil {
 		t.Errorf("%v", a)
 	}
 }

@@ -36,7 +36,7 @@ func TestGroups_AttributeMemberOperationsToGroup(t *testing.T) {
 		Get: &linkv1.Get{Kind: "deployment", Namespace: "n", Name: "web"}}}
 	run := func(account string, op *linkv1.Operation, mutation bool) func(context.Context, *Groups) error {
 		return func(ctx context.Context, g *Groups) error {
-			_, err := g.Run(ctx, account, op, call.Options{IsMutation: mutation}, io.Discard)
+			_, err := dispatcherOf(g).Run(ctx, account, op, call.Options{IsMutation: mutation}, io.Discard)
 			return err
 		}
 	}

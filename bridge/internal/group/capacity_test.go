@@ -153,7 +153,8 @@ func TestAdmit_RollbacksAndSingleAccountsDoNotWaitForGroups(t *testing.T) {
 		if _, a := g.pool.RollbackClient("shops").GetObject(t.Context(), "shop-00", get); !a.OK() {
 			t.Error(a.ErrorMessage(nil))
 		}
-		if _, err := g.Run(t.Context(), "shop-00", applyOp, call.Options{IsMutation: true}, io.Discard); err != nil {
+		_, err := dispatcherOf(g).Run(t.Context(), "shop-00", applyOp, call.Options{IsMutation: true}, io.Discard)
+		if err != nil {
 			t.Error(err)
 		}
 		if synctest.Wait(); time.Since(start) > 0 {

@@ -2,6 +2,7 @@
 //
 // This package only connects the packages below it, and tests them together. ARCHITECTURE.md has their layers.
 //
+//	pluginapi                   the procedures that Clouddriver's plugin calls for groups
 //	syncer                      finds the members that are behind, and brings them to the desired state
 //	deploy                      runs a rollout; start here to follow a change
 //	revert, query, compare      run a rollback, merged reads, and diffs and drift checks

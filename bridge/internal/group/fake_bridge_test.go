@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/dispatch"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -61,6 +63,7 @@ func (b *fakeBridge) groups() *Groups {
 
 func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
 	log := slog.New(slog.DiscardHandler)
+	policy := func(account string) readiness.Policy { return b.policies[account] }
 	return New(Options{
 		Directory: &registry.Directory{
 			Accounts: b,
@@ -87,9 +90,17 @@ func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
 			b.withLock(func() { freeze = b.frozen[name] })
 			return freeze
 		},
-		HealthPolicy: func(account string) readiness.Policy { return b.policies[account] },
+		HealthPolicy: policy,
+		Checker:      healthcheck.New(healthcheck.Options{Runner: b, Policy: policy, Metrics: metrics}),
+		RolloutURL:   func(string) string { return "" },
 		BridgeName:   "bridge",
 		Metrics:      metrics,
 		Log:          log,
 	})
+}
+
+// dispatcherOf returns the core's dispatcher with g attached, for tests that also use single accounts.
+func dispatcherOf(g *Groups) *dispatch.Dispatcher {
+	return &dispatch.Dispatcher{Accounts: g.Directory.Accounts, Router: g.pool.Runner, Checker: g.Reader.Checker,
+		CheckFreeze: func(string) error { return nil }, Groups: g}
 }

@@ -1,16 +1,11 @@
 package group
 
 import (
-	"context"
-	"io"
 	"log/slog"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/healthcheck"
-	"github.com/fairlead/fairlead/bridge/internal/core/operations/namespaces"
-	"github.com/fairlead/fairlead/bridge/internal/core/operations/prefetch"
 	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
@@ -25,8 +20,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/group/tasklease"
-	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Options configures Groups.
@@ -41,8 +34,10 @@ type Options struct {
 	DesiredState   desired.Store
 	History        rolloutstatus.HistoryStore
 	Audit          syncer.AuditStore
-	// Prefetcher, Cache and HealthPolicy may be nil.
-	Prefetcher   *prefetch.Prefetcher
+	Checker        *healthcheck.Checker
+	// RolloutURL returns the address of a rollout in the console, or "".
+	RolloutURL func(id string) string
+	// Cache and HealthPolicy may be nil.
 	Cache        query.Cache
 	HealthPolicy readiness.PolicyFunc
 	// Encrypter encrypts the secret parts of the journal and the desired state.
@@ -52,7 +47,7 @@ type Options struct {
 	Log        *slog.Logger
 }
 
-// Groups holds the components that serve groups, and passes the plugin's requests to them.
+// Groups holds the components that serve groups. It implements dispatch.Groups and pluginapi.Rollouts (requests.go).
 type Groups struct {
 	Directory  *registry.Directory
 	Guard      *registry.Guard
@@ -66,19 +61,18 @@ type Groups struct {
 	AutoSyncer *syncer.AutoSyncer
 	Desired    *desired.State
 
-	pool     *member.Pool
-	journal  *journal.Journal
-	deployer *deploy.Deployer
+	pool       *member.Pool
+	journal    *journal.Journal
+	deployer   *deploy.Deployer
+	rolloutURL func(id string) string
 }
 
 // New creates each component after its dependencies.
 func New(opts Options) *Groups {
-	g := &Groups{Directory: opts.Directory,
+	g := &Groups{Directory: opts.Directory, rolloutURL: opts.RolloutURL,
 		pool:    member.NewPool(opts.Members, opts.Metrics),
 		journal: journal.New(opts.Journal, opts.Encrypter, opts.BridgeName, opts.Metrics)}
 	g.Guard = &registry.Guard{Directory: g.Directory, Breaker: opts.Breaker, DescribeFreeze: opts.DescribeFreeze}
-	checker := healthcheck.New(healthcheck.Options{Runner: opts.Members.Runner, Policy: opts.HealthPolicy,
-		MaxOperations: opts.Members.MaxOperations, Prefetcher: opts.Prefetcher, Metrics: opts.Metrics})
 	g.Desired = &desired.State{Store: opts.DesiredState, Encrypter: opts.Encrypter,
 		Directory: g.Directory, Journal: g.journal, Log: opts.Log}
 	g.Supervisor = &supervise.Supervisor{Directory: g.Directory, Journal: g.journal, DesiredState: g.Desired,
@@ -87,14 +81,14 @@ func New(opts Options) *Groups {
 			Log: opts.Log, OnAcquire: g.pool.ExpectFailover}}
 	g.Statuses = &rolloutstatus.Reader{Directory: g.Directory, Journal: g.journal, History: opts.History}
 	g.Reader = &query.Reader{Directory: g.Directory, Pool: g.pool, Journal: g.journal, Supervisor: g.Supervisor,
-		Checker: checker, HealthPolicy: opts.HealthPolicy, Cache: opts.Cache}
+		Checker: opts.Checker, HealthPolicy: opts.HealthPolicy, Cache: opts.Cache}
 	g.Comparer = compare.New(compare.Options{Directory: g.Directory, Pool: g.pool, DesiredState: g.Desired},
 		opts.Metrics)
 	g.Reverter = revert.New(revert.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: g.Desired, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: opts.HealthPolicy,
 		Log: opts.Log}, opts.Metrics)
 	g.deployer = deploy.New(deploy.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
-		DesiredState: g.Desired, Supervisor: g.Supervisor, Reverter: g.Reverter, Checker: checker,
+		DesiredState: g.Desired, Supervisor: g.Supervisor, Reverter: g.Reverter, Checker: opts.Checker,
 		HealthPolicy: opts.HealthPolicy, Log: opts.Log}, opts.Metrics)
 	g.Syncer = &syncer.Syncer{Directory: g.Directory, Comparer: g.Comparer, Journal: g.journal,
 		Deployer: g.deployer, Jobs: job.NewRunner(), Log: opts.Log}
@@ -102,49 +96,4 @@ func New(opts Options) *Groups {
 	g.AutoSyncer = &syncer.AutoSyncer{Syncer: g.Syncer, Monitor: g.Monitor, Audit: opts.Audit,
 		BridgeName: opts.BridgeName}
 	return g
-}
-
-// Run implements call.Runner. For a group, it rolls out a mutation to the members or merges a read from the members.
-// For any other account, it calls the wrapped Runner.
-func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
-	output io.Writer) (*linkv1.Outcome, error) {
-	spec, members, err := g.Directory.Resolve(account)
-	switch rejection := namespaces.RejectCommand(ctx, g.Directory.Accounts, members, op, opts.IsMutation); {
-	case err != nil:
-		return nil, err
-	case spec == nil:
-		return namespaces.Guard{Next: g.pool.Runner, Accounts: g.Directory.Accounts}.Run(ctx, account, op, opts, output)
-	case rejection != nil:
-		return nil, rejection
-	case opts.IsMutation:
-		return g.deployer.RunCommand(ctx, spec, members, op, opts, output)
-	}
-	return g.Reader.Read(ctx, spec, members, op, opts.Resumption.SendToken != nil, output), nil
-}
-
-// Rollout implements plugin.GroupRunner.
-func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
-	send func(*clouddriverv1.RolloutResponse)) error {
-	return g.deployer.Rollout(ctx, m, send)
-}
-
-// PlanningRead implements plugin.GroupRunner.
-func (g *Groups) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
-	output io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
-	return g.Reader.PlanningRead(ctx, group, planning, op, output)
-}
-
-// MarkTasksPolled implements plugin.GroupRunner.
-func (g *Groups) MarkTasksPolled(ctx context.Context, tasks []string) error {
-	return g.journal.MarkTasksPolled(ctx, tasks)
-}
-
-// ListOverdueStages implements plugin.GroupRunner.
-func (g *Groups) ListOverdueStages(ctx context.Context) (*clouddriverv1.ListOverdueStagesResponse, error) {
-	return g.Supervisor.ListOverdueStages(ctx)
-}
-
-// ReportStage implements plugin.GroupRunner.
-func (g *Groups) ReportStage(ctx context.Context, report *clouddriverv1.ReportStageRequest) error {
-	return g.Supervisor.ReportStage(ctx, report)
 }

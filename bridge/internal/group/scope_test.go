@@ -83,7 +83,7 @@ func TestGroupDefinition_AllowsOnlyWhatEveryMemberAllows(t *testing.T) {
 				w.restrict(i, member)
 			}
 			c.want.Name = "shops"
-			group, _ := w.groups().Directory.Find(t.Context(), "shops")
+			group, _ := dispatcherOf(w.groups()).Find(t.Context(), "shops")
 			if diff := cmp.Diff(c.want, group.Declaration, protocmp.Transform()); diff != "" {
 				t.Errorf("group definition (-want +got):\n%s", diff)
 			}
@@ -95,7 +95,7 @@ func TestGroupDefinition_ListsOnlyAllowedNamespaces(t *testing.T) {
 	w := newFixture(2)
 	w.accounts[0].ClusterInfo = &linkv1.Facts{Namespaces: []string{"kube-system", "shop"}}
 	w.restrict(1, &linkv1.Account{OmitNamespaces: []string{"kube-system"}})
-	group, _ := w.groups().Directory.Find(t.Context(), "shops")
+	group, _ := dispatcherOf(w.groups()).Find(t.Context(), "shops")
 	if got := group.ClusterInfo.GetNamespaces(); !slices.Equal(got, []string{"shop"}) {
 		t.Errorf("namespaces = %v, want [shop]", got)
 	}
@@ -118,8 +118,8 @@ func TestGroupDefinition_HiddenWhenNothingIsAllowed(t *testing.T) {
 		w.restrict(1, c.second)
 		w.restrict(2, c.first) // A later allow list must not replace the empty intersection.
 		g := w.groups()
-		accounts, _ := g.Directory.List()
-		if _, found := g.Directory.Find(t.Context(), "shops"); found || len(accounts) != 3 {
+		accounts, _ := dispatcherOf(g).List()
+		if _, found := dispatcherOf(g).Find(t.Context(), "shops"); found || len(accounts) != 3 {
 			t.Errorf("%v and %v: the group is not hidden", c.first, c.second)
 		}
 		want := fmt.Sprintf(`group "shops": account "shop-01" has no %s in common with the other members`, c.noun)

@@ -140,8 +140,8 @@ func (w *fixture) healthExpectation(t *testing.T, account, object string) func(h
 	ctx := call.WithCaller(t.Context(), call.Caller{Execution: "pipeline"})
 	return func(hold time.Duration, want clouddriverv1.Health_State, reason string) {
 		t.Helper()
-		_, health, err := w.groups().Reader.CheckHealth(ctx, account, inNamespace("-o json get "+object).op(), hold,
-			io.Discard)
+		_, health, err := dispatcherOf(w.groups()).CheckHealth(ctx, account, inNamespace("-o json get "+object).op(),
+			hold, io.Discard)
 		must.NoError(t, err)
 		if health.GetState() != want || !strings.Contains(health.GetReason(), reason) {
 			t.Errorf("got %v, want %s with %q", health, want, reason)

@@ -40,9 +40,11 @@ type Options struct {
 	PluginCallers *plugin.CallTracker
 	Peers         *peer.Client
 	CacheProber   *cacheprobe.Prober
+	// IsReady reports whether startup is complete.
+	IsReady func() bool
 	// IsConfigInvalid reports whether the last reload rejected the configuration file.
 	IsConfigInvalid func() bool
-	// Plugin returns the plugin endpoint, which is created after the monitor.
+	// Plugin returns the plugin endpoint.
 	Plugin func() *plugin.Server
 	// MetricsErr returns the reason why metrics cannot be served, or nil.
 	MetricsErr func() error
@@ -52,8 +54,6 @@ type Options struct {
 // Monitor tracks the readiness and the problems of a bridge. It is safe for concurrent use.
 type Monitor struct {
 	opts Options
-	// ready is set when startup is complete, and stays set.
-	ready atomic.Bool
 	// database is nil before the first ping.
 	database      atomic.Pointer[databaseState]
 	fleetProblems atomic.Pointer[[]problem.Finding]
@@ -77,13 +77,13 @@ func NewMonitor(opts Options) *Monitor {
 }
 
 // IsReady reports whether startup is complete.
-func (m *Monitor) IsReady() bool { return m.ready.Load() }
+func (m *Monitor) IsReady() bool { return m.opts.IsReady() }
 
 // Readiness reports whether the bridge is ready, and the reason if it is not. After startup is complete, the bridge
 // always stays ready.
 func (m *Monitor) Readiness() (ready bool, reason string) {
 	switch {
-	case m.ready.Load():
+	case m.opts.IsReady():
 		return true, ""
 	case !m.opts.Trust.HasAuthority():
 		return false, "the bridge is waiting for the database"
@@ -99,24 +99,6 @@ func (m *Monitor) AwaitTemplateTables(ctx context.Context) error {
 		m.templateTablesFoundAt.Store(new(time.Now()))
 	}
 	return nil
-}
-
-// AwaitReady marks the bridge as ready once all accounts are loaded.
-func (m *Monitor) AwaitReady(ctx context.Context) error {
-	for {
-		changed := m.opts.Registry.Changed()
-		if m.opts.Registry.IsComplete() {
-			m.opts.Sessions.SetReady()
-			m.ready.Store(true)
-			m.opts.Log.Info("bridge is ready", "took", time.Since(m.opts.StartedAt).Round(time.Millisecond))
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		}
-	}
 }
 
 // CacheLag returns how long the database has delayed the oldest unwritten change.

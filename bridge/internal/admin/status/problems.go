@@ -9,7 +9,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
-	"github.com/fairlead/fairlead/bridge/internal/core/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -114,17 +113,11 @@ func (m *Monitor) Problems() (list []string) {
 	return list
 }
 
-// PluginStatus returns the status that the plugin shows in Clouddriver's /health. That page needs no authentication,
-// so it gets only the check and the reason code of each problem.
-func (m *Monitor) PluginStatus() plugin.Status {
-	status := plugin.Status{Version: m.opts.Version, AccountCount: m.opts.Registry.Len(),
-		AgentCount: m.opts.Directory.SessionCounts()[m.opts.Config.Name]}
-	// The directory can learn of a new account before the registry does.
-	status.ConnectedAccountCount = min(m.opts.Directory.ServedAccountCount(), status.AccountCount)
+// PluginProblems returns the sentences that the plugin shows in Clouddriver's /health. That page needs no
+// authentication, so it gets only the check and the reason code of each problem.
+func (m *Monitor) PluginProblems() (list []string) {
 	for _, f := range m.healthProblems() {
-		status.Problems = append(status.Problems,
-			fmt.Sprintf(`the check %s reports %s; for details, run "fairlead status"`, f.Check, f.Code))
+		list = append(list, fmt.Sprintf(`the check %s reports %s; for details, run "fairlead status"`, f.Check, f.Code))
 	}
-	status.Problems = append(slices.Compact(status.Problems), m.opts.Groups.Directory.Problems()...)
-	return status
+	return append(slices.Compact(list), m.opts.Groups.Directory.Problems()...)
 }

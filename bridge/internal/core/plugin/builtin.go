@@ -37,7 +37,7 @@ func (s *Server) ReportBuiltInAccounts(ctx context.Context,
 		}
 	}
 	digest, err := s.opts.BuiltIn.Record(ctx, r.Msg.GetReplica(), s.toBuiltInReport(r.Msg), loaded)
-	return responseOrUnavailable(&clouddriverv1.ReportBuiltInAccountsResponse{Digest: digest}, err)
+	return ResponseOrUnavailable(&clouddriverv1.ReportBuiltInAccountsResponse{Digest: digest}, err)
 }
 
 // RenewBuiltInReport records that the last report of a Clouddriver replica is still true.
@@ -47,7 +47,7 @@ func (s *Server) RenewBuiltInReport(ctx context.Context, r *connect.Request[clou
 		return connect.NewResponse(&clouddriverv1.RenewBuiltInReportResponse{}), nil
 	}
 	renewed, err := s.opts.BuiltIn.Renew(ctx, r.Msg.GetReplica(), r.Msg.GetDigest())
-	return responseOrUnavailable(&clouddriverv1.RenewBuiltInReportResponse{Renewed: renewed}, err)
+	return ResponseOrUnavailable(&clouddriverv1.RenewBuiltInReportResponse{Renewed: renewed}, err)
 }
 
 func (s *Server) toBuiltInReport(m *clouddriverv1.ReportBuiltInAccountsRequest) builtin.Report {

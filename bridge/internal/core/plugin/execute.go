@@ -32,14 +32,14 @@ const (
 // Execute runs one kubectl command for the plugin, and streams its output and exit status.
 func (s *Server) Execute(ctx context.Context, request *connect.Request[clouddriverv1.ExecuteRequest],
 	stream *connect.ServerStream[clouddriverv1.ExecuteResponse]) error {
-	select {
-	case s.operationSlots <- struct{}{}:
-		defer func() { <-s.operationSlots }()
-	default:
-		return connect.NewError(connect.CodeResourceExhausted,
-			fmt.Errorf("the command was not started because %d commands are already running", maxConcurrentOperations))
+	release, err := s.ReserveOperation()
+	if err != nil {
+		return connect.NewError(connect.CodeResourceExhausted, fmt.Errorf("the command was not started because %w", err))
 	}
-	m, out := request.Msg, &frameWriter{stream: stream}
+	defer release()
+
+	m := request.Msg
+	out := &frameWriter{stream: stream}
 	if m.GetAccount() == "" {
 		return connect.NewError(connect.CodeInvalidArgument, errors.New("account is required"))
 	}
@@ -86,7 +86,6 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = &timeoutError{account: m.GetAccount(), timeout: timeout, isMutation: mutation, err: err}
 	}
-	s.completeLink(health.GetRollout(), m.GetAccount())
 	result := commandResult{op: op, isMutation: mutation, outcome: outcome, health: health, err: err}
 	if isDeck {
 		return replaceDisconnectedResult(m, result, out)
@@ -251,14 +250,14 @@ type frameWriter struct {
 	err    error      // the first send error, which means that the caller disconnected
 }
 
-// startKeepAlive sends an empty frame immediately and then every keepAliveInterval until stop is called, so that the
+// startKeepAlive sends an empty frame immediately and then every KeepAliveInterval until stop is called, so that the
 // caller can detect a dead bridge.
 func (f *frameWriter) startKeepAlive() (stop func()) {
 	_ = f.sendFrame(&clouddriverv1.ExecuteResponse{})
 	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		tick := time.NewTicker(keepAliveInterval)
+		tick := time.NewTicker(KeepAliveInterval)
 		defer tick.Stop()
 		for {
 			select {

@@ -217,7 +217,7 @@ func TestExecute_SendsKeepAliveFrames(t *testing.T) {
 		body := recordResponse(t.Context(), t, newFakeRegistry(newAccount("a")),
 			runnerFunc(func(_ context.Context, _ string, _ *linkv1.Operation, _ call.Options,
 				output io.Writer) (*linkv1.Outcome, error) {
-				time.Sleep(2*keepAliveInterval + time.Second)
+				time.Sleep(2*KeepAliveInterval + time.Second)
 				_, _ = output.Write([]byte("late"))
 				return doneOutcome(), nil
 			}), "Execute", executeRequest("a", "-o", "json", "get", "pod"))

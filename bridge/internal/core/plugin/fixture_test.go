@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/dispatch"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -129,10 +130,11 @@ type testEndpoint struct {
 
 func newTestServer(t *testing.T, file string, accounts call.Accounts, r call.Runner) *Server {
 	t.Helper()
-	health, _ := r.(HealthChecker)
+	health, _ := r.(dispatch.HealthChecker)
+	planner, _ := r.(Planner)
 	s, err := New(Options{
-		Address: "127.0.0.1:0", SecretFile: file, Accounts: accounts, Runner: r, Scanner: &fakeScanner{},
-		HealthChecker: health,
+		Address: "127.0.0.1:0", SecretFile: file, Accounts: accounts, Runner: r,
+		HealthChecker: health, Planner: planner,
 		Status: func() Status {
 			return Status{Version: "v1", AgentCount: 2, AccountCount: 3, ConnectedAccountCount: 1,
 				Problems: []string{"database is away"}}

@@ -109,48 +109,23 @@ func TestUnavailableHandler_AuthenticatesBeforeItExplains(t *testing.T) {
 
 func TestServer_RejectsInvalidAndFailedCalls(t *testing.T) {
 	const invalid, unavailable = http.StatusBadRequest, http.StatusServiceUnavailable
+	e := startInMemoryServer(t, newFakeRegistry(), nil)
 	for _, c := range []struct {
 		procedure, body string
 		status          int
 	}{
-		{"SaveTask", `{"holder":"h","rollout":"r"}`, invalid},
-		{"SaveTask", `{"task":"t","rollout":"r"}`, invalid},
-		{"SaveTask", `{"task":"t","holder":"h"}`, invalid},
-		{"SyncTasks", `{}`, invalid},
-		{"SyncTasks", `{"holder":"h","finished":[""]}`, invalid},
 		{"ReportRoleSync", `{}`, invalid},
-		{"ReportStage", `{}`, invalid},
-		{"ReportStage", `{"rolloutId":"r"}`, unavailable},
-		{"ListOverdueStages", `{}`, unavailable},
-		{"ReportStage", `{"rolloutId":"` + strings.Repeat("x", maxRolloutIDLength+1) + `"}`, invalid},
 		{"ReportBuiltInAccounts", `{}`, invalid},
 		{"ReportBuiltInAccounts", `{"replica":"` + strings.Repeat("x", maxReplicaBytes+1) + `"}`, invalid},
 		{"ReportBuiltInAccounts", `{"replica":"r"}`, unavailable},
 	} {
-		response := serveGroups(t, &fakeGroups{err: io.EOF}, func(e *testEndpoint) *http.Request {
-			return e.newRequest(t.Context(), "POST", c.procedure, "application/json", []byte(c.body))
-		})
-		if response.Code != c.status {
-			t.Errorf("%s %s: got status %d, want %d", c.procedure, c.body, response.Code, c.status)
+		response := e.send(e.newRequest(t.Context(), "POST", c.procedure, "application/json", []byte(c.body)))
+		if response.StatusCode != c.status {
+			t.Errorf("%s %s: got status %d, want %d", c.procedure, c.body, response.StatusCode, c.status)
 		}
 	}
-	if _, err := responseOrUnavailable(new(int), io.EOF); connect.CodeOf(err) != connect.CodeUnavailable {
+	if _, err := ResponseOrUnavailable(new(int), io.EOF); connect.CodeOf(err) != connect.CodeUnavailable {
 		t.Errorf("a store error became %v", err)
-	}
-}
-
-func TestServer_StartsNothingWithoutOperationSlot(t *testing.T) {
-	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
-	s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
-	s.operationSlots = nil
-	for procedure, c := range map[string]struct{ field, code string }{
-		"Execute": {"account", "resource_exhausted"}, "Rollout": {"id", "unavailable"},
-	} {
-		response := httptest.NewRecorder()
-		s.Handler().ServeHTTP(response, e.newStreamRequest(t.Context(), procedure, map[string]any{c.field: "a"}))
-		if f := readFrame(t, response.Body); f.Error == nil || f.Error.Code != c.code {
-			t.Errorf("%s: got %+v, want the code %s", procedure, f, c.code)
-		}
 	}
 }
 
@@ -259,4 +234,15 @@ func TestServer_RejectsAndClosesIncompleteRequest(t *testing.T) {
 	httplimitstest.CheckPartialRequest(t, "415", func(ctx context.Context, listener net.Listener) error {
 		return newTestServer(t, secret, newFakeRegistry(), nil).Serve(ctx, listener)
 	})
+}
+
+func TestServer_StartsNothingWithoutOperationSlot(t *testing.T) {
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+	s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
+	s.operationSlots = nil
+	response := httptest.NewRecorder()
+	s.Handler().ServeHTTP(response, e.newStreamRequest(t.Context(), "Execute", map[string]any{"account": "a"}))
+	if f := readFrame(t, response.Body); f.Error == nil || f.Error.Code != "resource_exhausted" {
+		t.Errorf("got %+v, want the code resource_exhausted before any frame", f)
+	}
 }

@@ -2,21 +2,12 @@ package plugin
 
 import (
 	"context"
-	"io"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
-
-// HealthChecker reads a resource together with its health.
-type HealthChecker interface {
-	// CheckHealth runs op, which is a Get, and writes one object to output. While the resource is progressing, it waits
-	// for up to holdTimeout. The health is nil if there is nothing to add to Clouddriver's status.
-	CheckHealth(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
-		output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error)
-}
 
 // runOperation runs a parsed command. It also checks the resource's health if the plugin asked for that and the command
 // gets one resource.

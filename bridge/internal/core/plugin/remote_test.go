@@ -47,7 +47,7 @@ func startTLSServer(t *testing.T, accounts call.Accounts, identify func(name str
 	clientCerts ...tls.Certificate) (*testEndpoint, *Server) {
 	t.Helper()
 	serverCert := newSelfSignedCert(t, "bridge")
-	s, err := New(Options{Address: "0.0.0.0:0", Accounts: accounts, Scanner: &fakeScanner{}, Status: func() Status {
+	s, err := New(Options{Address: "0.0.0.0:0", Accounts: accounts, Status: func() Status {
 		return Status{Version: "v1"}
 	}, Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 		RemoteAuth: &RemoteAuth{TLS: identity.PluginTLSConfig(func() (*tls.Certificate, error) {

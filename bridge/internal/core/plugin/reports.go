@@ -17,7 +17,7 @@ import (
 const (
 	// statusReportTTL is how long a plugin's report is current. The plugin calls GetStatus after each message of the
 	// WatchAccounts stream, so this period is long enough for three reports.
-	statusReportTTL = 3*keepAliveInterval + 2*time.Second
+	statusReportTTL = 3*KeepAliveInterval + 2*time.Second
 
 	maxClouddrivers         = 256
 	maxClouddriverNameBytes = 128

@@ -92,9 +92,9 @@ func TestSilentClouddrivers_AreConnectedAndReportToNoBridge(t *testing.T) {
 		s.silence.trackStream("stopped")()
 
 		var silent []string
-		for range reportTimeout/keepAliveInterval + 1 {
+		for range reportTimeout/KeepAliveInterval + 1 {
 			s.silence.trackStream("reconnecting")()
-			time.Sleep(keepAliveInterval)
+			time.Sleep(KeepAliveInterval)
 			sendReads(s, "working", 0)
 			silent = s.SilentClouddrivers(func(name string) bool { return name == "elsewhere" })
 		}

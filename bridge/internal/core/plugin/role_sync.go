@@ -23,18 +23,18 @@ func (s *Server) ClaimRoleSync(ctx context.Context, _ *connect.Request[clouddriv
 	ctx, cancel := context.WithTimeout(ctx, roleSyncQueryTimeout)
 	defer cancel()
 	id, err := s.opts.RoleSyncs.AcquireRoleSync(ctx)
-	return responseOrUnavailable(&clouddriverv1.ClaimRoleSyncResponse{Id: id}, err)
+	return ResponseOrUnavailable(&clouddriverv1.ClaimRoleSyncResponse{Id: id}, err)
 }
 
 // ReportRoleSync stores the state of a claimed role sync.
 func (s *Server) ReportRoleSync(ctx context.Context, request *connect.Request[clouddriverv1.ReportRoleSyncRequest],
 ) (*connect.Response[clouddriverv1.ReportRoleSyncResponse], error) {
 	m := request.Msg
-	if err := validateIDs("id", maxTaskIDLength, m.GetId()); err != nil {
+	if err := ValidateIDs("id", MaxTaskIDLength, m.GetId()); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, roleSyncQueryTimeout)
 	defer cancel()
-	return responseOrUnavailable(&clouddriverv1.ReportRoleSyncResponse{},
+	return ResponseOrUnavailable(&clouddriverv1.ReportRoleSyncResponse{},
 		s.opts.RoleSyncs.UpdateRoleSync(ctx, m.GetId(), m.GetFinished(), m.GetError()))
 }

@@ -20,10 +20,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/base/requestbudget"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacheprobe"
+	"github.com/fairlead/fairlead/bridge/internal/core/dispatch"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/prefetch"
-	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -39,9 +39,9 @@ const (
 	maxConcurrentOperations = limits.Operations
 	// maxConnections allows one connection for each operation, plus the connections that the plugin keeps open.
 	maxConnections = limits.PluginConnections
-	// keepAliveInterval is how often an idle stream sends a message. The plugin considers the bridge dead after 30s of
+	// KeepAliveInterval is how often an idle stream sends a message. The plugin considers the bridge dead after 30s of
 	// silence.
-	keepAliveInterval = 8 * time.Second
+	KeepAliveInterval = 8 * time.Second
 	// debounceDelay is the minimum interval between the account lists that are sent to a plugin. Changes in between are
 	// batched.
 	debounceDelay = 250 * time.Millisecond
@@ -64,11 +64,9 @@ type Options struct {
 	RemoteAuth    *RemoteAuth
 	Accounts      call.Accounts
 	Runner        call.Runner
-	Groups        GroupRunner
-	HealthChecker HealthChecker
-	TaskLeases    TaskLeases
+	HealthChecker dispatch.HealthChecker
+	Planner       Planner
 	RoleSyncs     RoleSyncs
-	DeckViews     DeckViews
 	// Prefetcher may be nil.
 	Prefetcher *prefetch.Prefetcher
 	// UsesRightDatabase reports whether the accounts are known to come from the database of Clouddriver's installation.
@@ -76,18 +74,12 @@ type Options struct {
 	UsesRightDatabase func(context.Context) bool
 	// IsGroup reports whether an account is a group.
 	IsGroup func(account string) bool
-	// RolloutURL returns the address of a rollout in the console, or "".
-	RolloutURL func(id string) string
 	// Polling is nil unless the bridge runs in polling mode.
 	Polling *Polling
 	// CacheProber, if set, exchanges its probes and their results in the status calls.
 	CacheProber *cacheprobe.Prober
-	// Scanner imports the accounts that are defined in Clouddriver, so that agents serve them.
-	Scanner AccountScanner
 	// BuiltIn decides which accounts may replace Clouddriver's own. If it is nil, none may.
 	BuiltIn *builtin.Index
-	// Inspections holds the commands that the plugin runs for built-in accounts.
-	Inspections *inspect.Dispatcher
 	// CallTracker tracks the plugin's calls to the server. If it is nil, the server creates its own tracker.
 	CallTracker *CallTracker
 	Status      func() Status
@@ -114,6 +106,9 @@ type Status struct {
 // Server serves the plugin's requests.
 type Server struct {
 	opts             Options
+	groups           GroupProcedures
+	migrations       MigrationProcedures
+	selector         AccountSelector
 	secret           sharedSecret
 	callTracker      *CallTracker
 	headerUsage      headerUsageTracker
@@ -130,8 +125,6 @@ type Server struct {
 	hasRightDatabase atomic.Bool
 }
 
-var _ clouddriverv1connect.ClouddriverServiceHandler = (*Server)(nil)
-
 // New validates the options and creates the secret file if it does not exist.
 func New(opts Options) (*Server, error) {
 	host, _, err := net.SplitHostPort(opts.Address)
@@ -143,6 +136,9 @@ func New(opts Options) (*Server, error) {
 	}
 	s := &Server{
 		opts:             opts,
+		groups:           clouddriverv1connect.UnimplementedClouddriverServiceHandler{},
+		migrations:       clouddriverv1connect.UnimplementedClouddriverServiceHandler{},
+		selector:         emptySelector{},
 		callTracker:      opts.CallTracker,
 		operationSlots:   make(chan struct{}, maxConcurrentOperations),
 		failingPollSlots: make(chan struct{}, maxConcurrentFailingPolls),
@@ -226,7 +222,8 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 // Handler returns the HTTP handler of the endpoint.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle(clouddriverv1connect.NewClouddriverServiceHandler(s,
+	procedures := allProcedures{Server: s, GroupProcedures: s.groups, MigrationProcedures: s.migrations}
+	mux.Handle(clouddriverv1connect.NewClouddriverServiceHandler(procedures,
 		protolimit.HandlerOption(maxRequestBytes),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
 			s.opts.Log.Error("panic while handling a request", "procedure", spec.Procedure, "panic", p,

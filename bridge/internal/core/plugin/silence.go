@@ -13,7 +13,7 @@ const (
 	// reportTimeout is how long a connected Clouddriver may send no report.
 	reportTimeout = 40 * time.Second
 	// maxReportInterval is the longest time between two reports, or two account streams, of a working plugin.
-	maxReportInterval = keepAliveInterval + 2*time.Second
+	maxReportInterval = KeepAliveInterval + 2*time.Second
 )
 
 // silenceTracker finds the Clouddrivers that have an account stream to this bridge, but send no reports. Behind a load

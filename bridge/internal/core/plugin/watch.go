@@ -19,16 +19,16 @@ var errShuttingDown = errors.New("the bridge is shutting down")
 
 // WatchAccounts streams the account list to the plugin. It sends the full list immediately. After each change, it
 // sends a delta if the plugin supports that, and otherwise the full list. It sends a message at least every
-// keepAliveInterval.
+// KeepAliveInterval.
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
-	defer s.opts.Scanner.TrackPluginConnection()()
+	defer s.selector.TrackPluginConnection()()
 	defer s.silence.trackStream(request.Msg.GetClouddriver())()
 	accounts := newAccountList(&s.opts, request.Msg)
 	sentComplete := false
 	for hasChanged := true; ; {
 		// Get the channels before reading the list, so that no change is missed.
-		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.AccountSelectionChanged()
+		changed, captureChanged := s.opts.Accounts.Changed(), s.selector.AccountSelectionChanged()
 		wasUnverified := accounts.isUnverified
 		accounts.isUnverified = !s.verifyDatabase(ctx)
 		list, err := accounts.nextMessage(hasChanged || wasUnverified, s.accountSelection())
@@ -45,7 +45,7 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 			}
 		}
 		// Changes come in bursts, such as when hundreds of agents connect to a new bridge, so batch them.
-		if !s.waitForChange(ctx, debounceDelay, nil, nil) || !s.waitForChange(ctx, keepAliveInterval, changed,
+		if !s.waitForChange(ctx, debounceDelay, nil, nil) || !s.waitForChange(ctx, KeepAliveInterval, changed,
 			captureChanged) {
 			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("account stream closed: %w",
 				cmp.Or(context.Cause(ctx), errShuttingDown)))
@@ -135,19 +135,9 @@ func (s *Server) waitForChange(ctx context.Context, d time.Duration, wake, other
 // accountSelection returns the settings that select which of Clouddriver's own accounts agents serve. It returns nil if
 // the settings are not known yet.
 func (s *Server) accountSelection() *clouddriverv1.Capture {
-	c, ok := s.opts.Scanner.AccountSelection()
-	if !ok {
-		return nil
+	selection := s.selector.AccountSelection()
+	if selection != nil && s.opts.BuiltIn != nil {
+		selection.Names = append(selection.Names, s.opts.BuiltIn.ReplacingGroups()...)
 	}
-	if s.opts.BuiltIn != nil {
-		c.InterceptedAccounts = append(c.InterceptedAccounts, s.opts.BuiltIn.ReplacingGroups()...)
-	}
-	return &clouddriverv1.Capture{
-		Stored:     c.StoredPatterns,
-		Configured: c.ConfiguredPatterns,
-		Except:     c.ExcludePatterns,
-		Names:      c.InterceptedAccounts,
-		Referring:  c.ExternalCredentialAccounts,
-		Survey:     c.FullReportSeq,
-	}
+	return selection
 }

@@ -14,7 +14,7 @@ func TestWatchAccounts_ReportsPluginWithOutdatedList(t *testing.T) {
 		registry := newFakeRegistry(newAccount("a"))
 		s, revision := newTestServer(t, e.secretFile, registry, nil), ""
 		connectsOutdated := func() bool {
-			ctx, cancel := context.WithTimeout(t.Context(), 2*keepAliveInterval)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*KeepAliveInterval)
 			defer cancel()
 			recorder := httptest.NewRecorder()
 			s.Handler().ServeHTTP(recorder,

@@ -67,7 +67,7 @@ func TestWatchAccounts_IsIncompleteUntilDatabaseIsVerified(t *testing.T) {
 		if f := readFrame(t, serve("HoldNewAccounts", time.Second)); f.end || f.Complete {
 			t.Errorf("got %+v, so Clouddriver's cleanup would delete the rows of all agents", f)
 		}
-		body := serve("WatchAccounts", 3*keepAliveInterval)
+		body := serve("WatchAccounts", 3*KeepAliveInterval)
 		for i, want := range []bool{false, true, true} {
 			if f := readFrame(t, body); f.end || f.Complete != want {
 				t.Errorf("list %d: got %+v, want complete %t", i, f, want)
@@ -81,9 +81,9 @@ func TestWatchAccounts_OmitsUnchangedListIfSupported(t *testing.T) {
 		`{}`: "a a a ab ab"} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newFakeRegistry(newAccount("a"))
-			ctx, cancel := context.WithTimeout(t.Context(), 4*keepAliveInterval)
+			ctx, cancel := context.WithTimeout(t.Context(), 4*KeepAliveInterval)
 			defer cancel()
-			time.AfterFunc(5*keepAliveInterval/2, func() { r.set(true, newAccount("a"), newAccount("b")) })
+			time.AfterFunc(5*KeepAliveInterval/2, func() { r.set(true, newAccount("a"), newAccount("b")) })
 			body, got := recordResponse(ctx, t, r, nil, "WatchAccounts", json.RawMessage(message)), ""
 			for f := readFrame(t, body); !f.end; f = readFrame(t, body) {
 				got += " "
@@ -104,7 +104,7 @@ func TestWatchAccounts_OmitsUnchangedListIfSupported(t *testing.T) {
 func TestWatchAccounts_DebouncesChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newFakeRegistry()
-		ctx, cancel := context.WithTimeout(t.Context(), keepAliveInterval/2)
+		ctx, cancel := context.WithTimeout(t.Context(), KeepAliveInterval/2)
 		defer cancel()
 		var all []call.Account
 		for i, name := range []string{"a", "b", "c", "d", "e"} {

@@ -50,7 +50,7 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		req.onStageQuery = func() { send(&clouddriverv1.RolloutResponse{StageQuery: query}) }
 		req.onFinishing = func() { send(&clouddriverv1.RolloutResponse{Finishing: true}) }
 	}
-	if !d.Directory.IsComplete() {
+	if !d.Directory.Accounts.IsComplete() {
 		// Make the plugin retry until the accounts are loaded. The bridge loads groups before accounts, so a missing
 		// group is certainly deleted only after that point.
 		return errors.New("the bridge has not loaded all groups and accounts yet")

@@ -32,15 +32,12 @@ const (
 	maxStatusReasons = 5
 )
 
-// CheckHealth implements plugin.HealthChecker for groups and single accounts.
-func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
+// CheckHealth reads an object from the members of a group, and returns the health of its least healthy copy.
+func (q *Reader) CheckHealth(ctx context.Context, name string, op *linkv1.Operation, holdTimeout time.Duration,
 	output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
-	r, members, err := q.Directory.Resolve(account)
-	switch {
-	case err != nil:
+	r, members, err := q.Directory.RequireVisible(name)
+	if err != nil {
 		return nil, nil, err
-	case r == nil:
-		return q.Checker.Check(ctx, account, op, holdTimeout, output)
 	}
 	if err := q.Directory.Authorize(ctx, registry.ActionRead, members...); err != nil {
 		return member.GroupFailure(r, err), nil, nil

@@ -27,10 +27,7 @@ var versionedNamePattern = regexp.MustCompile(`^(.+)-v\d{3,}$`)
 // chooses version numbers from them, so they are merged from all members.
 func (q *Reader) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
-	r, members, err := q.Directory.Resolve(group)
-	if err == nil && r == nil {
-		err = fmt.Errorf("group %q: %w", group, registry.ErrNoGroup)
-	}
+	r, members, err := q.Directory.RequireVisible(group)
 	if err != nil {
 		return nil, call.ReadScopeMember, err
 	}

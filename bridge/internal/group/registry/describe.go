@@ -146,7 +146,7 @@ func (d *Directory) DefinitionWarnings(spec *groupspec.Spec) []string {
 	if hasValues && !spec.Substitute {
 		warnings = append(warnings, `the values are not used, because the group does not set "substitute: true"`)
 	}
-	if hasValues && d.IsComplete() {
+	if hasValues && d.Accounts.IsComplete() {
 		warnings = append(warnings, spec.ValuesWithoutDefault(labelsOf(d.Members(spec)))...)
 	}
 	return warnings

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
@@ -14,11 +13,10 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// Directory knows the groups and their current members. As a call.Accounts, it lists each group as an account.
+// Directory knows the groups and their current members.
 type Directory struct {
 	// Accounts provides the ordinary accounts.
-	call.Accounts
-
+	Accounts call.Accounts
 	// Specs returns the specs of all groups. The caller must trigger Accounts.Changed whenever the specs change.
 	Specs func() []groupspec.Spec
 	// IsBuiltInName reports whether a group's name belongs to one of Clouddriver's built-in accounts. It may be nil.
@@ -31,36 +29,37 @@ var (
 	ErrNoMember = errors.New("not a member of group")
 )
 
-// List implements call.Accounts.
-func (d *Directory) List() ([]call.Account, bool) {
-	all, complete := d.Accounts.List()
-	groups := d.groupAccounts(all)
-	if len(groups) == 0 {
-		return all, complete
+// ListGroups implements dispatch.Groups.
+func (d *Directory) ListGroups() (visible []call.Account, hidden []string) {
+	specs := d.Specs()
+	if len(specs) == 0 {
+		return nil, nil
 	}
-	listed := slices.Concat(all, groups)
-	slices.SortFunc(listed, func(a, b call.Account) int {
-		return strings.Compare(a.Declaration.GetName(), b.Declaration.GetName())
-	})
-	return listed, complete
+
+	all, _ := d.Accounts.List()
+	for _, spec := range specs {
+		if slices.ContainsFunc(all, func(a call.Account) bool { return a.Declaration.GetName() == spec.Name }) {
+			continue // The account hides the group, and must stay listed.
+		}
+		account, problem := d.visibleAccount(&spec, all)
+		if problem.ReasonCode != "" {
+			hidden = append(hidden, spec.Name)
+			continue
+		}
+		visible = append(visible, account)
+	}
+	return visible, hidden
 }
 
-// GroupAccounts returns only the accounts that represent groups.
-func (d *Directory) GroupAccounts() []call.Account {
-	if len(d.Specs()) == 0 {
-		return nil
+// FindGroup implements dispatch.Groups.
+func (d *Directory) FindGroup(name string) (call.Account, bool) {
+	spec := d.FindSpec(name)
+	if spec == nil {
+		return call.Account{}, false
 	}
 	all, _ := d.Accounts.List()
-	return d.groupAccounts(all)
-}
-
-func (d *Directory) groupAccounts(all []call.Account) (groups []call.Account) {
-	for _, r := range d.Specs() {
-		if account, problem := d.visibleAccount(&r, all); problem.ReasonCode == "" {
-			groups = append(groups, account)
-		}
-	}
-	return groups
+	account, problem := d.visibleAccount(spec, all)
+	return account, problem.ReasonCode == ""
 }
 
 // AccountNames returns the name of each account.
@@ -69,17 +68,6 @@ func AccountNames(members []call.Account) (names []string) {
 		names = append(names, m.Declaration.GetName())
 	}
 	return names
-}
-
-// Find implements call.Accounts.
-func (d *Directory) Find(ctx context.Context, name string) (call.Account, bool) {
-	if r := d.FindSpec(name); r != nil {
-		all, _ := d.Accounts.List()
-		if account, problem := d.visibleAccount(r, all); problem.ReasonCode == "" {
-			return account, true
-		}
-	}
-	return d.Accounts.Find(ctx, name)
 }
 
 // FindSpec returns a copy of the spec of a group, or nil.
@@ -174,6 +162,15 @@ func (d *Directory) Resolve(name string) (r *groupspec.Spec, members []string, e
 		return nil, nil, nil
 	}
 	return r, AccountNames(selected), nil
+}
+
+// RequireVisible is like Resolve, but returns ErrNoGroup instead of a nil spec.
+func (d *Directory) RequireVisible(name string) (*groupspec.Spec, []string, error) {
+	spec, members, err := d.Resolve(name)
+	if err == nil && spec == nil {
+		return nil, nil, fmt.Errorf("group %q: %w", name, ErrNoGroup)
+	}
+	return spec, members, err
 }
 
 // IsGroup reports whether commands for an account go to a group.

@@ -24,7 +24,7 @@ import (
 // first, any bridge resumes the rollback.
 func (rv *Reverter) RollBack(ctx context.Context, visible registry.Visibility, group string,
 	opts RollbackOptions) (rolloutstatus.Status, error) {
-	if !rv.Directory.IsComplete() {
+	if !rv.Directory.Accounts.IsComplete() {
 		return rolloutstatus.Status{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", group)
 	}
 	if rv.Directory.FindSpec(group) == nil {

@@ -51,7 +51,7 @@ func (rv *Reverter) Run(ctx context.Context) error {
 
 // findAbandonedRollbacks returns the IDs of the rollouts whose rollback has no owner.
 func (rv *Reverter) findAbandonedRollbacks(ctx context.Context) (ids []string, err error) {
-	if !rv.Directory.IsComplete() {
+	if !rv.Directory.Accounts.IsComplete() {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)

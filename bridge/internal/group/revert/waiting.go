@@ -65,7 +65,7 @@ func (rv *Reverter) watchUnresolved(ctx context.Context) error {
 
 // pollUnresolved updates the gauge, and returns the IDs of the rollouts to review. After an error, the gauge stays.
 func (rv *Reverter) pollUnresolved(ctx context.Context, includeFailed bool) (ids []string) {
-	if !rv.Directory.IsComplete() {
+	if !rv.Directory.Accounts.IsComplete() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)

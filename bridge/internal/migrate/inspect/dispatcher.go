@@ -15,7 +15,7 @@ const (
 	pluginSearchDelay = 400 * time.Millisecond
 )
 
-// Peers reaches the queues of the other bridges. It is implemented by peer.Client.
+// Peers reaches the queues of the other bridges. It is implemented by PeerClient.
 type Peers interface {
 	// RunInspection returns ErrNoPlugin if no reachable bridge has a plugin.
 	RunInspection(context.Context, *clouddriverv1.Inspection) (*clouddriverv1.InspectionResult, error)

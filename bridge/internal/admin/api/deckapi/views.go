@@ -60,7 +60,7 @@ type Views struct {
 // Get returns the requested view or a problem.
 func (v *Views) Get(ctx context.Context, r *clouddriverv1.GetDeckViewRequest) *clouddriverv1.GetDeckViewResponse {
 	switch name, stage, _ := strings.Cut(r.GetView(), "_"); {
-	case !v.Groups.IsComplete():
+	case !v.Groups.Accounts.IsComplete():
 		return newProblem(reasoncode.Unreachable, "the bridge has not loaded its accounts yet")
 	case r.GetAccess().GetSource() == clouddriverv1.UserAccess_SOURCE_UNSPECIFIED:
 		return newProblem(reasoncode.Unreachable, registry.ErrRolesUnknown.Error())

@@ -48,9 +48,9 @@ func New(opts Options) *Checker {
 	return c
 }
 
-// Check runs op, which must be a Get, on a single account and holds the read for up to holdTimeout. It writes the last
-// object that it read to output, and returns that object's health.
-func (c *Checker) Check(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
+// CheckHealth runs op, which must be a Get, on a single account and holds the read for up to holdTimeout. It writes the
+// last object that it read to output, and returns that object's health.
+func (c *Checker) CheckHealth(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
 	output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
 	task := c.opts.Prefetcher.StatusTask(ctx, account)
 	first, err := c.readFirst(ctx, task, account, op)

@@ -146,7 +146,7 @@ func getOp() *linkv1.Operation {
 	return &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: "replicaSet", Name: "web"}}}
 }
 
-// response is the result of Checker.Check. elapsed is fake time, without the millisecond that rounds up a watch.
+// response is the result of CheckHealth. elapsed is fake time, without the millisecond that rounds up a watch.
 type response struct {
 	outcome *linkv1.Outcome
 	health  *clouddriverv1.Health
@@ -158,7 +158,7 @@ type response struct {
 func (a *fakeAgent) check(ctx context.Context, holdTimeout time.Duration) (r response) {
 	var output bytes.Buffer
 	start := time.Now()
-	r.outcome, r.health, r.err = a.checker.Check(ctx, "prod", getOp(), holdTimeout, &output)
+	r.outcome, r.health, r.err = a.checker.CheckHealth(ctx, "prod", getOp(), holdTimeout, &output)
 	r.output, r.elapsed = output.String(), time.Since(start).Truncate(10*time.Millisecond)
 	return r
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -40,7 +41,7 @@ func (s oldServer) Relay(stream peerv1.PeerService_RelayServer) error {
 
 type serverWithPlugin struct {
 	*peer.Server
-	*peer.InspectionServer
+	*inspect.PeerServer
 }
 
 // fleet has a bridge for each way in which a query can end. The queue belongs to the bridge "caching".
@@ -66,7 +67,7 @@ func newFleet(t *testing.T) fleet {
 		resync := func(context.Context, string, string) (*adminv1.ResyncAccountResponse, error) { return result, err }
 		polls := func() *peerv1.PollsResponse { return &peerv1.PollsResponse{} }
 		server := peer.NewServer(nil, directory.New(directory.Options{}), kinds, resync, polls, nil)
-		return servePeer(t, ca.PeerServerConfig(name), serverWithPlugin{server, &peer.InspectionServer{Queue: queue}})
+		return servePeer(t, ca.PeerServerConfig(name), serverWithPlugin{server, &inspect.PeerServer{Queue: queue}})
 	}
 	queue := inspect.NewQueue()
 	return fleet{ca, map[string]string{
@@ -88,6 +89,15 @@ func (f fleet) clientOf(names ...string) *peer.Client {
 		p.bridges = append(p.bridges, store.Bridge{Name: name, Address: f.addresses[name]})
 	}
 	return p.Client
+}
+
+func (f fleet) inspectionClientOf(names ...string) *inspect.PeerClient {
+	var bridges []store.Bridge
+	for _, name := range names {
+		bridges = append(bridges, store.Bridge{Name: name, Address: f.addresses[name]})
+	}
+	return &inspect.PeerClient{OtherBridges: func() []store.Bridge { return bridges },
+		Connect: f.clientOf(names...).Connect, Log: slog.New(slog.DiscardHandler)}
 }
 
 func TestClient_QueriesOtherBridges(t *testing.T) {
@@ -157,14 +167,14 @@ func testUnconfirmedRelay(t *testing.T, f fleet) {
 func testInspection(t *testing.T, f fleet) {
 	inspection := &clouddriverv1.Inspection{TimeoutMs: uint32(waitTimeout.Milliseconds())}
 	for _, name := range append([]string{"idle", "old"}, unreachableBridges...) {
-		_, err := f.clientOf(name).RunInspection(t.Context(), inspection)
+		_, err := f.inspectionClientOf(name).RunInspection(t.Context(), inspection)
 		if !errors.Is(err, inspect.ErrNoPlugin) ||
 			strings.Contains(err.Error(), "unreachable") != slices.Contains(unreachableBridges, name) {
 			t.Errorf("bridge %s: got %v", name, err)
 		}
 	}
 
-	client := f.clientOf("down", "malformed", "unlisted", "old", "idle", "caching")
+	client := f.inspectionClientOf("down", "malformed", "unlisted", "old", "idle", "caching")
 	runInBackground(t, func(ctx context.Context) error {
 		id := f.queue.Dequeue(ctx, nil).GetId()
 		client.CompleteInspection(ctx, &clouddriverv1.InspectionResult{Id: id, ExitCode: 7})

@@ -163,7 +163,7 @@ func (s *fakeStage) poll(objects []kube.Ref, holdTimeout time.Duration) (pending
 func (s *fakeStage) isPending(object kube.Ref, holdTimeout time.Duration) bool {
 	var output strings.Builder
 	op := s.parse(object.String() + " -n " + object.Namespace)
-	_, health, err := s.checker.Check(s.callerContext(), s.account, op, holdTimeout, &output)
+	_, health, err := s.checker.CheckHealth(s.callerContext(), s.account, op, holdTimeout, &output)
 	must.NoError(s.t, err)
 	if !strings.Contains(output.String(), object.Name) {
 		s.t.Errorf("%s: got %s", object, &output)

@@ -1,4 +1,4 @@
-package bridge
+package core
 
 import (
 	"context"
@@ -18,30 +18,30 @@ import (
 
 // listenPeers opens the endpoint for other bridges and advertises its address. It returns nil if the endpoint is
 // disabled.
-func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
-	if b.cfg.Peers.Address == "" {
+func (c *Core) listenPeers(ctx context.Context) (net.Listener, error) {
+	if c.Config.Peers.Address == "" {
 		return nil, nil
 	}
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", b.cfg.Peers.Address)
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", c.Config.Peers.Address)
 	if err != nil {
 		return nil, fmt.Errorf("peers.address: %w", err)
 	}
-	address := b.cfg.Peers.Advertise
+	address := c.Config.Peers.Advertise
 	if address == "" {
-		if address, err = peer.AdvertiseAddress(ctx, listener.Addr().String(), b.store.Host()); err != nil {
-			b.log.Warn("cannot determine this bridge's peer address, so other bridges cannot reach its agents; set peers.advertise",
+		if address, err = peer.AdvertiseAddress(ctx, listener.Addr().String(), c.Store.Host()); err != nil {
+			c.Log.Warn("cannot determine this bridge's peer address, so other bridges cannot reach its agents; set peers.advertise",
 				"error", err)
 		}
 	}
-	b.log.Info("listening for other bridges", "address", listener.Addr().String(), "advertised", address)
-	b.directory.SetPeerAddress(address)
+	c.Log.Info("listening for other bridges", "address", listener.Addr().String(), "advertised", address)
+	c.Directory.SetPeerAddress(address)
 	return listener, nil
 }
 
 // servePeers serves other bridges until ctx ends.
-func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
+func (c *Core) servePeers(ctx context.Context, listener net.Listener) error {
 	server := grpc.NewServer(
-		grpc.Creds(credentials.NewTLS(b.trustManager.PeerServerTLS())),
+		grpc.Creds(credentials.NewTLS(c.Trust.PeerServerTLS())),
 		grpc.MaxRecvMsgSize(link.MaxFrameBytes),
 		grpc.ConnectionTimeout(15*time.Second),
 		grpc.WaitForHandlers(true),
@@ -49,11 +49,11 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second,
 			PermitWithoutStream: true}),
 	)
-	relays := peer.NewServer(b.countingRunner.Router, b.directory, b.sessionService.KindStatus,
-		b.sessionService.ResyncIfAttached, b.pollTracker.Report, b.statusMonitor.PeerReport)
+	relays := peer.NewServer(c.Runner.Router, c.Directory, c.Sessions.KindStatus,
+		c.Sessions.ResyncIfAttached, c.Polls.Report, c.monitor.PeerReport)
 	peerv1.RegisterPeerServiceServer(server, relays)
-	peerv1.RegisterInspectionServiceServer(server, &peer.InspectionServer{Queue: b.inspections.Local})
-	b.sessionService.RegisterPeer(server)
+	c.migrations.RegisterPeer(server)
+	c.Sessions.RegisterPeer(server)
 	serveErr := make(chan error, 1)
 	go func() { serveErr <- server.Serve(listener) }()
 	select {

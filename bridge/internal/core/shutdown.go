@@ -1,4 +1,4 @@
-package bridge
+package core
 
 import (
 	"context"
@@ -12,17 +12,17 @@ const clouddriverIdleTimeout = 10 * time.Second
 // SidecarContext returns the context to pass to Run when the bridge shares a pod with Clouddriver. The kubelet signals
 // all containers of a pod at the same time, but Clouddriver still needs the bridge to finish its tasks. After ctx ends,
 // the returned context therefore stays active until Clouddriver has stopped, for at most plugin.shutdownTimeout.
-func (b *Bridge) SidecarContext(ctx context.Context) context.Context {
-	if b.cfg.Plugin.Outlive <= 0 {
+func (c *Core) SidecarContext(ctx context.Context) context.Context {
+	if c.Config.Plugin.Outlive <= 0 {
 		return ctx
 	}
 	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
 		defer stop()
-		b.log.Info("shutdown requested; waiting for Clouddriver to finish its tasks", "within", b.cfg.Plugin.Outlive)
-		waitCtx, cancel := context.WithTimeout(runCtx, b.cfg.Plugin.Outlive)
+		c.Log.Info("shutdown requested; waiting for Clouddriver to finish its tasks", "within", c.Config.Plugin.Outlive)
+		waitCtx, cancel := context.WithTimeout(runCtx, c.Config.Plugin.Outlive)
 		defer cancel()
-		b.pluginServer.WaitForIdle(waitCtx, clouddriverIdleTimeout)
+		c.Plugin.WaitForIdle(waitCtx, clouddriverIdleTimeout)
 	})
 	return runCtx
 }
@@ -33,17 +33,17 @@ func (b *Bridge) SidecarContext(ctx context.Context) context.Context {
 const endpointRemovalDelay = 5 * time.Second
 
 // awaitShutdown returns when the bridge must drain after ctx has ended, or as soon as runCtx ends.
-func (b *Bridge) awaitShutdown(ctx, runCtx context.Context) {
+func (c *Core) awaitShutdown(ctx, runCtx context.Context) {
 	select {
 	case <-runCtx.Done():
 		return
 	case <-ctx.Done():
 	}
-	if !b.cfg.Plugin.MutualTLS || !b.statusMonitor.IsReady() {
+	if !c.Config.Plugin.MutualTLS || !c.IsReady() {
 		return
 	}
-	b.pluginServer.DisableKeepAlives()
-	b.log.Info("shutdown requested; serving until Services stop routing to this bridge", "within", endpointRemovalDelay)
+	c.Plugin.DisableKeepAlives()
+	c.Log.Info("shutdown requested; serving until Services stop routing to this bridge", "within", endpointRemovalDelay)
 	select {
 	case <-runCtx.Done():
 	case <-time.After(endpointRemovalDelay):

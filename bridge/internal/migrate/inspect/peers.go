@@ -1,49 +1,59 @@
-package peer
+package inspect
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
-// InspectionServer gives other bridges access to this bridge's plugin.
-type InspectionServer struct {
+// PeerServer gives other bridges access to this bridge's plugin.
+type PeerServer struct {
 	peerv1.UnimplementedInspectionServiceServer
 
-	Queue *inspect.Queue
+	Queue *Queue
 }
 
 // Run implements peerv1.InspectionServiceServer.
-func (s *InspectionServer) Run(ctx context.Context, inspection *clouddriverv1.Inspection,
+func (s *PeerServer) Run(ctx context.Context, inspection *clouddriverv1.Inspection,
 ) (*clouddriverv1.InspectionResult, error) {
 	result, err := s.Queue.Run(ctx, inspection)
-	if errors.Is(err, inspect.ErrNoPlugin) {
+	if errors.Is(err, ErrNoPlugin) {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return result, err
 }
 
 // Complete implements peerv1.InspectionServiceServer.
-func (s *InspectionServer) Complete(_ context.Context, result *clouddriverv1.InspectionResult,
+func (s *PeerServer) Complete(_ context.Context, result *clouddriverv1.InspectionResult,
 ) (*clouddriverv1.ReportInspectionResponse, error) {
 	s.Queue.Complete(result)
 	return &clouddriverv1.ReportInspectionResponse{}, nil
 }
 
+// PeerClient reaches the queues of the other bridges.
+type PeerClient struct {
+	OtherBridges func() []store.Bridge
+	// Connect returns a connection to another bridge. The caller must call release once.
+	Connect func(store.Bridge) (connection *grpc.ClientConn, release func(), err error)
+	Log     *slog.Logger
+}
+
 // RunInspection runs an inspection on the first other bridge that has a plugin.
-func (c *Client) RunInspection(ctx context.Context, inspection *clouddriverv1.Inspection,
+func (c *PeerClient) RunInspection(ctx context.Context, inspection *clouddriverv1.Inspection,
 ) (*clouddriverv1.InspectionResult, error) {
-	notFound := inspect.ErrNoPlugin
-	for _, b := range c.opts.Directory.OtherBridges() {
-		result, err := c.runInspectionOn(ctx, endpoint{b.Name, b.Address}, inspection)
+	notFound := ErrNoPlugin
+	for _, b := range c.OtherBridges() {
+		result, err := c.runInspectionOn(ctx, b, inspection)
 		message := status.Convert(err).Message()
 		switch status.Code(err) {
 		case codes.OK:
@@ -51,7 +61,7 @@ func (c *Client) RunInspection(ctx context.Context, inspection *clouddriverv1.In
 		case codes.FailedPrecondition, codes.Unimplemented:
 			continue
 		case codes.Unavailable:
-			notFound = fmt.Errorf("%w, and bridge %s is unreachable: %s", inspect.ErrNoPlugin, b.Name, message)
+			notFound = fmt.Errorf("%w, and bridge %s is unreachable: %s", ErrNoPlugin, b.Name, message)
 		default:
 			return nil, fmt.Errorf("bridge %s: %s", b.Name, message)
 		}
@@ -59,9 +69,9 @@ func (c *Client) RunInspection(ctx context.Context, inspection *clouddriverv1.In
 	return nil, notFound
 }
 
-func (c *Client) runInspectionOn(ctx context.Context, p endpoint, inspection *clouddriverv1.Inspection,
+func (c *PeerClient) runInspectionOn(ctx context.Context, b store.Bridge, inspection *clouddriverv1.Inspection,
 ) (*clouddriverv1.InspectionResult, error) {
-	client, release, err := c.connectForInspection(p)
+	client, release, err := c.connect(b)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
@@ -70,28 +80,28 @@ func (c *Client) runInspectionOn(ctx context.Context, p endpoint, inspection *cl
 }
 
 // CompleteInspection offers a result to every other bridge. If that fails, the inspection times out.
-func (c *Client) CompleteInspection(ctx context.Context, result *clouddriverv1.InspectionResult) {
+func (c *PeerClient) CompleteInspection(ctx context.Context, result *clouddriverv1.InspectionResult) {
 	var wg sync.WaitGroup
-	for _, b := range c.opts.Directory.OtherBridges() {
+	for _, b := range c.OtherBridges() {
 		wg.Go(func() {
-			client, release, err := c.connectForInspection(endpoint{b.Name, b.Address})
+			client, release, err := c.connect(b)
 			if err == nil {
 				defer release()
 				_, err = client.Complete(ctx, result)
 			}
 			if err != nil {
-				c.opts.Log.Debug("failed to forward the result of an inspection", "bridge", b.Name, "error", err)
+				c.Log.Debug("failed to forward the result of an inspection", "bridge", b.Name, "error", err)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-func (c *Client) connectForInspection(p endpoint) (peerv1.InspectionServiceClient, func(), error) {
-	if p.address == "" {
+func (c *PeerClient) connect(b store.Bridge) (peerv1.InspectionServiceClient, func(), error) {
+	if b.Address == "" {
 		return nil, nil, errors.New("it has no address for other bridges")
 	}
-	connection, release, err := c.connect(p)
+	connection, release, err := c.Connect(b)
 	if err != nil {
 		return nil, nil, err
 	}

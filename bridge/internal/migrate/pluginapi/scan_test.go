@@ -1,9 +1,8 @@
-package plugin
+package pluginapi
 
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -43,7 +42,7 @@ func (c *fakeScanner) HandleAccountChange(_ context.Context, name string, fresh 
 
 func TestReportAccounts_IsAllOrNothing(t *testing.T) {
 	scanner := &fakeScanner{}
-	s := &Server{opts: Options{Scanner: scanner, Log: slog.New(slog.DiscardHandler)}}
+	s := &Handler{Scanner: scanner}
 	report := func(list ...map[string]any) error {
 		m := &clouddriverv1.ReportAccountsRequest{}
 		for _, d := range list {
@@ -77,7 +76,7 @@ func TestReportAccounts_IsAllOrNothing(t *testing.T) {
 
 func TestNoticeAccount_ReturnsScannerResult(t *testing.T) {
 	scanner := &fakeScanner{}
-	s := &Server{opts: Options{Scanner: scanner, Log: slog.New(slog.DiscardHandler)}}
+	s := &Handler{Scanner: scanner}
 	notice := func(name string) (*connect.Response[clouddriverv1.NoticeAccountResponse], error) {
 		return s.NoticeAccount(t.Context(),
 			connect.NewRequest(&clouddriverv1.NoticeAccountRequest{Name: name, Fresh: true}))
@@ -94,16 +93,14 @@ func TestNoticeAccount_ReturnsScannerResult(t *testing.T) {
 	}
 }
 
-func TestAccountList_OmitsUnknownCaptureSettings(t *testing.T) {
+func TestAccountSelection_IsNilUntilKnown(t *testing.T) {
 	scanner := &fakeScanner{capture: scan.AccountSelection{InterceptedAccounts: []string{"a"}}, unknown: true}
-	s := &Server{opts: Options{Scanner: scanner, Accounts: newFakeRegistry(), Log: slog.New(slog.DiscardHandler)}}
-	accounts := newCompactList(s.opts.Accounts)
-	if list, err := accounts.nextMessage(true, s.accountSelection()); err != nil || list.GetCapture() != nil {
-		t.Errorf("%v, %v", list, err)
+	h := &Handler{Scanner: scanner}
+	if got := h.AccountSelection(); got != nil {
+		t.Errorf("got %v", got)
 	}
 	scanner.unknown = false
-	if list, err := accounts.nextMessage(true, s.accountSelection()); err != nil ||
-		len(list.GetCapture().GetNames()) != 1 {
-		t.Errorf("%v, %v", list, err)
+	if got := h.AccountSelection(); len(got.GetNames()) != 1 {
+		t.Errorf("got %v", got)
 	}
 }

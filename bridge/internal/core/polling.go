@@ -1,4 +1,4 @@
-package bridge
+package core
 
 import (
 	"slices"
@@ -10,37 +10,37 @@ import (
 )
 
 // newPollTracker creates the tracker of Clouddriver's polls. In SQL mode, it is not run and only exports zeros.
-func (b *Bridge) newPollTracker() *polls.Tracker {
+func (c *Core) newPollTracker() *polls.Tracker {
 	return polls.NewTracker(polls.Options{
-		ListAccounts: b.listPollableAccounts,
-		QueryPeers:   b.peerClient.Polls,
-		Metrics:      b.metricsRegistry,
-		Log:          b.log,
+		ListAccounts: c.listPollableAccounts,
+		QueryPeers:   c.Peers.Polls,
+		Metrics:      c.Metrics,
+		Log:          c.Log,
 	})
 }
 
 // pluginPolling returns the plugin endpoint's settings for polling mode, or nil in SQL mode.
-func (b *Bridge) pluginPolling() *plugin.Polling {
-	if !b.cfg.Cache.IsPolling() {
+func (c *Core) pluginPolling() *plugin.Polling {
+	if !c.Config.Cache.IsPolling() {
 		return nil
 	}
-	return &plugin.Polling{SkipReason: b.pollSkipReason, Tracker: b.pollTracker}
+	return &plugin.Polling{SkipReason: c.pollSkipReason, Tracker: c.Polls}
 }
 
 // pollSkipReason returns why an account must not be polled now, or "".
-func (b *Bridge) pollSkipReason(name string) string {
-	if account, _ := b.accountRegistry.Get(name); !account.IsConnected() {
+func (c *Core) pollSkipReason(name string) string {
+	if account, _ := c.Registry.Get(name); !account.IsConnected() {
 		return "no agent is connected"
 	}
-	return b.accountRegistry.PauseReason(name)
+	return c.Registry.PauseReason(name)
 }
 
 // listPollableAccounts returns the accounts that can be polled now, and whether each has kinds to poll.
-func (b *Bridge) listPollableAccounts() map[string]bool {
-	all, _ := b.accountRegistry.ListWithoutSessions()
+func (c *Core) listPollableAccounts() map[string]bool {
+	all, _ := c.Registry.ListWithoutSessions()
 	pollable := make(map[string]bool, len(all))
 	for _, a := range all {
-		if name := a.Declaration.GetName(); b.pollSkipReason(name) == "" {
+		if name := a.Declaration.GetName(); c.pollSkipReason(name) == "" {
 			pollable[name] = allowsDefaultKind(a.Declaration)
 		}
 	}

@@ -1,4 +1,4 @@
-package plugin
+package pluginapi
 
 import (
 	"context"
@@ -35,10 +35,10 @@ type AccountScanner interface {
 
 // NoticeAccount handles the plugin's notification that an account in Clouddriver's storage was created, changed or
 // deleted.
-func (s *Server) NoticeAccount(ctx context.Context,
+func (h *Handler) NoticeAccount(ctx context.Context,
 	r *connect.Request[clouddriverv1.NoticeAccountRequest]) (*connect.Response[clouddriverv1.NoticeAccountResponse],
 	error) {
-	taken, reason, err := s.opts.Scanner.HandleAccountChange(ctx, r.Msg.GetName(), r.Msg.GetFresh())
+	taken, reason, err := h.Scanner.HandleAccountChange(ctx, r.Msg.GetName(), r.Msg.GetFresh())
 	if err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
@@ -47,7 +47,7 @@ func (s *Server) NoticeAccount(ctx context.Context,
 
 // ReportAccounts passes the definitions and credentials of Clouddriver's own accounts to the scanner. If two accounts
 // have the same name, the first wins, as in Clouddriver.
-func (s *Server) ReportAccounts(_ context.Context,
+func (h *Handler) ReportAccounts(_ context.Context,
 	r *connect.Request[clouddriverv1.ReportAccountsRequest]) (*connect.Response[clouddriverv1.ReportAccountsResponse],
 	error) {
 	definitions := map[string][]byte{}
@@ -76,7 +76,7 @@ func (s *Server) ReportAccounts(_ context.Context,
 			Problem:    c.GetProblem(),
 		}
 	}
-	missing := s.opts.Scanner.RecordPluginReport(scan.PluginReport{
+	missing := h.Scanner.RecordPluginReport(scan.PluginReport{
 		Definitions:   definitions,
 		Credentials:   credentials,
 		FullReportSeq: r.Msg.GetSurvey(),
@@ -88,3 +88,27 @@ func (s *Server) ReportAccounts(_ context.Context,
 	}
 	return connect.NewResponse(response), nil
 }
+
+// AccountSelection implements plugin.AccountSelector.
+func (h *Handler) AccountSelection() *clouddriverv1.Capture {
+	selection, isKnown := h.Scanner.AccountSelection()
+	if !isKnown {
+		return nil
+	}
+	return &clouddriverv1.Capture{
+		Stored:     selection.StoredPatterns,
+		Configured: selection.ConfiguredPatterns,
+		Except:     selection.ExcludePatterns,
+		Names:      selection.InterceptedAccounts,
+		Referring:  selection.ExternalCredentialAccounts,
+		Survey:     selection.FullReportSeq,
+	}
+}
+
+// AccountSelectionChanged implements plugin.AccountSelector.
+func (h *Handler) AccountSelectionChanged() <-chan struct{} {
+	return h.Scanner.AccountSelectionChanged()
+}
+
+// TrackPluginConnection implements plugin.AccountSelector.
+func (h *Handler) TrackPluginConnection() (done func()) { return h.Scanner.TrackPluginConnection() }

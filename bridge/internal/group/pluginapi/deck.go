@@ -1,4 +1,4 @@
-package plugin
+package pluginapi
 
 import (
 	"context"
@@ -14,7 +14,7 @@ type DeckViews interface {
 }
 
 // GetDeckView returns a view, or the reason why it cannot be shown.
-func (s *Server) GetDeckView(ctx context.Context, request *connect.Request[clouddriverv1.GetDeckViewRequest],
+func (h *Handler) GetDeckView(ctx context.Context, request *connect.Request[clouddriverv1.GetDeckViewRequest],
 ) (*connect.Response[clouddriverv1.GetDeckViewResponse], error) {
-	return connect.NewResponse(s.opts.DeckViews.Get(ctx, request.Msg)), nil
+	return connect.NewResponse(h.DeckViews.Get(ctx, request.Msg)), nil
 }
