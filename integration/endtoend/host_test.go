@@ -31,6 +31,7 @@ func TestEndToEnd_ThroughPluginHost(t *testing.T) {
 	})
 	c := hostClient{db: openDB(t, env)}
 	s := newApplication(t, env, "storefront")
+	awaitAttached(must.Context(t, 5*time.Minute), t, env, allKinds)
 	testHostDeploys(t, env, c, s)
 	t.Run("one connection for each agent", func(t *testing.T) { testSingleConnection(t, env) })
 	t.Run("faults", func(t *testing.T) { testFaults(t, env, c, s) })
@@ -43,6 +44,7 @@ func TestDeploy_ThroughPluginHostToEmbeddedCluster(t *testing.T) {
 		Clouddriver: testenv.PluginHost, Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,
 		ConfigureAgent: cacheFullManifests,
 	})
+	awaitAttached(must.Context(t, 5*time.Minute), t, env, allKinds)
 	testHostDeploys(t, env, hostClient{db: openDB(t, env)}, newApplication(t, env, "storefront"))
 }
 
@@ -54,7 +56,6 @@ func cacheFullManifests(config map[string]any) {
 // testHostDeploys deploys, changes and deletes applications, and checks the cluster and the cache after each step.
 func testHostDeploys(t *testing.T, env *testenv.Env, c hostClient, s *scenario.Application) {
 	ctx := must.Context(t, 5*time.Minute)
-	awaitAttached(ctx, t, env, allKinds)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := s.REST.Accounts(ctx)
 		if err == nil && !slices.Contains(names, s.Account) {
