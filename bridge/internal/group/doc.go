@@ -1,6 +1,6 @@
 // Package group adds groups to Clouddriver's accounts. A group is one account that represents many members.
 //
-// This package only connects the packages below it, and tests them together. ARCHITECTURE.md has their layers.
+// This package only connects the packages below it, and tests them together. Each imports only the lines below it.
 //
 //	pluginapi                   the procedures that Clouddriver's plugin calls for groups
 //	syncer                      finds the members that are behind, and brings them to the desired state
