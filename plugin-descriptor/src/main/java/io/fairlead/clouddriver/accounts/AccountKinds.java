@@ -28,7 +28,7 @@ import org.springframework.util.ReflectionUtils;
  * own ObjectMapper. Here, a handler is created on first use and shared by all accounts. Lookups read the latest account
  * list, so they make no request, and a new CRD does not rebuild the account.
  */
-final class AccountKinds {
+public final class AccountKinds {
   /** The priority of Clouddriver's unregistered custom resources, which it deploys last. */
   private static final String DEPLOY_PRIORITY = "1000";
   private static final int MAX_HANDLERS = 1000;
@@ -92,7 +92,7 @@ final class AccountKinds {
         .orElseThrow(() -> new NoSuchMethodException(properties.getName() + ".fromCustomResource"));
   }
 
-  static Field findField(Class<?> type, String name) throws NoSuchFieldException {
+  public static Field findField(Class<?> type, String name) throws NoSuchFieldException {
     Field field = type.getDeclaredField(name);
     field.setAccessible(true);
     return field;

@@ -13,7 +13,7 @@ import org.slf4j.LoggerFactory;
 import org.springframework.util.ReflectionUtils;
 
 /** Reduces what each agent account adds to the cost of GET /credentials, which Gate and Fiat poll. */
-final class AccountListing {
+public final class AccountListing {
   private static final Logger log = LoggerFactory.getLogger(AccountListing.class);
   /** This is Clouddriver's own interval. */
   private static final Duration NAMESPACE_REFRESH_INTERVAL = Duration.ofSeconds(30);
@@ -33,12 +33,12 @@ final class AccountListing {
   private volatile Object sharedKindMap;
   private volatile boolean isSupported = true;
 
-  AccountListing() {
+  public AccountListing() {
     refreshes.allowCoreThreadTimeOut(true);
   }
 
   /** Modifies new KubernetesCredentials. The credentials work without that, so a failure is only logged. */
-  void optimize(Object credentials) {
+  public void optimize(Object credentials) {
     if (!isSupported) {
       return;
     }

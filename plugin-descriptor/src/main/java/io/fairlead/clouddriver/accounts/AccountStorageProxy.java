@@ -39,7 +39,7 @@ import org.springframework.util.ClassUtils;
  * <p>A background thread retries failed notifications. It also reports the accounts of other sources, and credentials
  * that only Clouddriver can read.
  */
-final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSingleton, DisposableBean, Runnable {
+public final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSingleton, DisposableBean, Runnable {
   private static final Logger log = LoggerFactory.getLogger(AccountStorageProxy.class);
   /** Short, because a user's request waits for the notification. */
   private static final Duration NOTIFY_TIMEOUT = Duration.ofSeconds(3);
@@ -216,7 +216,7 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
     return remaining;
   }
 
-  static boolean isSealed(Object definition) {
+  public static boolean isSealed(Object definition) {
     return BridgeClient.JSON.valueToTree(definition).path("kubeconfigContents").asText().startsWith(SEALED_PREFIX);
   }
 

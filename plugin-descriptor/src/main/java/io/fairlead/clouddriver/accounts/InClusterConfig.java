@@ -11,28 +11,28 @@ import java.util.Objects;
 import java.util.function.Function;
 
 /** The configuration that kubectl derives from Clouddriver's pod. */
-final class InClusterConfig {
+public final class InClusterConfig {
   private final Path serviceAccount;
   private final Function<String, String> environment;
 
   /** {@code serviceAccount} is the directory of this pod's token. */
-  InClusterConfig(Path serviceAccount, Function<String, String> environment) {
+  public InClusterConfig(Path serviceAccount, Function<String, String> environment) {
     this.serviceAccount = serviceAccount;
     this.environment = environment;
   }
 
   /** Reports whether kubectl would find the configuration. */
-  boolean isPresent() {
+  public boolean isPresent() {
     return !server().isEmpty() && Files.isRegularFile(serviceAccount.resolve("token"));
   }
 
   /** Returns the protocol's {@code InspectionResult.Pod}. */
-  Map<String, String> toMessage() throws IOException {
+  public Map<String, String> toMessage() throws IOException {
     return Map.of("server", server(), "certificateAuthority", readIfPresent("ca.crt"), "namespace", namespace());
   }
 
   /** Returns an equivalent kubeconfig. */
-  byte[] toKubeconfig() throws IOException {
+  public byte[] toKubeconfig() throws IOException {
     if (server().isEmpty()) {
       throw new IOException("Clouddriver is not running in a pod (KUBERNETES_SERVICE_HOST is not set)");
     }

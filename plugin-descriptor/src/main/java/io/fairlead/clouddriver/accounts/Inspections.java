@@ -20,7 +20,7 @@ import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /** Runs the bridge's read-only kubectl commands with the executables and credentials of built-in accounts. */
-final class Inspections implements SmartInitializingSingleton, DisposableBean, Runnable {
+public final class Inspections implements SmartInitializingSingleton, DisposableBean, Runnable {
   private static final Logger log = LoggerFactory.getLogger(Inspections.class);
   private static final int WORKERS = 4;
   private static final Duration RETRY_DELAY = Duration.ofSeconds(1);
@@ -35,7 +35,7 @@ final class Inspections implements SmartInitializingSingleton, DisposableBean, R
   private final List<Thread> workers = new ArrayList<>();
   private volatile boolean stopped;
 
-  Inspections(BridgeClient bridge, BooleanSupplier isConnected, Function<String, CredentialsDefinition> definitions,
+  public Inspections(BridgeClient bridge, BooleanSupplier isConnected, Function<String, CredentialsDefinition> definitions,
       Function<CredentialsDefinition, List<String>> kubectlPrefix, InClusterConfig inCluster,
       boolean appliesAppLabels) {
     this.bridge = bridge;

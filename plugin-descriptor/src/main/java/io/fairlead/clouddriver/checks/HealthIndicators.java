@@ -39,7 +39,7 @@ public final class HealthIndicators {
   }
 
   /** Returns the class names of Clouddriver's indicators that are down. An indicator can block. */
-  static List<String> listFailing(BeanFactory beans) {
+  public static List<String> listFailing(BeanFactory beans) {
     List<String> failing = new ArrayList<>();
     for (String name : PACKAGES) {
       try {

@@ -61,7 +61,7 @@ public final class Clouddriver {
   public static final String SEARCH_PROVIDER = VIEWS + "SearchProvider";
   public static final String VIEW_POST_PROCESSOR =
       "com.netflix.spinnaker.clouddriver.model.view.ModelObjectViewModelPostProcessor";
-  static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
+  public static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
   public static final String FIAT_EVALUATOR = "com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator";
   public static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
   public static final String SEARCH_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.SearchController";

@@ -36,7 +36,7 @@ public final class DisplayText {
   }
 
   /** Returns the text as one code span. */
-  static String formatCode(String text) {
+  public static String formatCode(String text) {
     return "`" + sanitize(text) + "`";
   }
 

@@ -79,7 +79,7 @@ public final class RequestContext {
   }
 
   /** Returns a task in which {@link #isFromDeck} has its current result, on any thread. */
-  static <T> Callable<T> keepOrigin(Callable<T> task) {
+  public static <T> Callable<T> keepOrigin(Callable<T> task) {
     boolean fromDeck = isFromDeck();
     return () -> {
       Boolean previous = PROPAGATED_FROM_DECK.get();

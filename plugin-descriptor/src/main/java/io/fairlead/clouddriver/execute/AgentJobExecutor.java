@@ -315,7 +315,7 @@ public final class AgentJobExecutor implements JobExecutor {
   }
 
   /** Reports whether the command is read-only. */
-  static boolean isReadOnly(List<String> arguments) {
+  public static boolean isReadOnly(List<String> arguments) {
     return READ_VERBS.contains(verbOf(arguments));
   }
 

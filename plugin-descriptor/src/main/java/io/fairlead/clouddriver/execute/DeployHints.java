@@ -35,7 +35,7 @@ public final class DeployHints {
   }
 
   /** Removes and returns the hint of the current task, or null. */
-  Map<String, Object> take(String account) {
+  public Map<String, Object> take(String account) {
     return hints.remove(key(account));
   }
 

@@ -40,7 +40,7 @@ public final class HealthCheck {
    * Returns this thread's check if it applies to the command, or null. A check applies to the first command that gets
    * one resource by name, and to Clouddriver's retries of that command.
    */
-  static HealthCheck claim(String account, List<String> arguments) {
+  public static HealthCheck claim(String account, List<String> arguments) {
     HealthCheck check = CURRENT.get();
     if (check == null || !check.account.equals(account)) {
       return null;
@@ -57,11 +57,11 @@ public final class HealthCheck {
   }
 
   /** Returns the protocol's {@code HealthCheck}. */
-  Map<String, Long> toMessage() {
+  public Map<String, Long> toMessage() {
     return Map.of("holdMs", holdMillis.getAsLong());
   }
 
-  void recordExit(JsonNode exit) {
+  public void recordExit(JsonNode exit) {
     health = exit.path("health");
   }
 

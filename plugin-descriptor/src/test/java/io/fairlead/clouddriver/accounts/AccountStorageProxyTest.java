@@ -37,7 +37,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-class AccountStorageProxyTest {
+public class AccountStorageProxyTest {
   /** Mirrors Clouddriver's repository interface. FakeRepository also reproduces its failure modes. */
   public interface Repository {
     List<? extends CredentialsDefinition> listByType(String type);
@@ -60,11 +60,11 @@ class AccountStorageProxyTest {
     @JsonInclude(JsonInclude.Include.NON_NULL)
     public Boolean serviceAccount;
 
-    FakeAccount(String name) {
+    public FakeAccount(String name) {
       this(name, null);
     }
 
-    FakeAccount(String name, String kubeconfigContents) {
+    public FakeAccount(String name, String kubeconfigContents) {
       this.name = name;
       this.kubeconfigContents = kubeconfigContents;
     }
