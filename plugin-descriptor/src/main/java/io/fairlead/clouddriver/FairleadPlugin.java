@@ -1,10 +1,10 @@
 package io.fairlead.clouddriver;
 
 import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
-import io.fairlead.clouddriver.checks.HealthIndicators;
-import io.fairlead.clouddriver.checks.HealthReport;
-import io.fairlead.clouddriver.core.Clouddriver;
-import io.fairlead.clouddriver.core.SelfCheck;
+import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.HealthIndicators;
+import io.fairlead.clouddriver.core.base.HealthReport;
+import io.fairlead.clouddriver.core.base.SelfCheck;
 import java.util.List;
 import org.pf4j.PluginWrapper;
 import org.slf4j.Logger;

@@ -1,7 +1,7 @@
 package io.fairlead.clouddriver;
 
-import io.fairlead.clouddriver.core.SelfCheck;
-import io.fairlead.clouddriver.core.Settings;
+import io.fairlead.clouddriver.core.base.SelfCheck;
+import io.fairlead.clouddriver.core.base.Settings;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;

@@ -5,8 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
-import io.fairlead.clouddriver.core.FakeBridge;
-import io.fairlead.clouddriver.core.Settings;
+import io.fairlead.clouddriver.core.base.Settings;
+import io.fairlead.clouddriver.core.client.FakeBridge;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.net.URL;

@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.fairlead.clouddriver.core.BridgeClient;
-import io.fairlead.clouddriver.core.Settings;
+import io.fairlead.clouddriver.core.base.Settings;
+import io.fairlead.clouddriver.core.client.BridgeClient;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

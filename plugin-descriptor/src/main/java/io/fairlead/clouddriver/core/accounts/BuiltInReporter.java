@@ -1,0 +1,167 @@
+package io.fairlead.clouddriver.core.accounts;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.client.BridgeClient;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.springframework.beans.factory.DisposableBean;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+
+/**
+ * Reports the built-in accounts and the owners of their names to the bridge, and the tentative accounts that
+ * Clouddriver has loaded. Its own thread reads no account source, so a slow source cannot make the replica look stopped.
+ */
+final class BuiltInReporter implements SmartInitializingSingleton, DisposableBean, Runnable {
+  /** The protocol's {@code BuiltInAccount.Owner}. */
+  enum Owner { OWNER_UNSPECIFIED, OWNER_BUILT_IN, OWNER_AGENT }
+
+  private static final Logger log = LoggerFactory.getLogger(BuiltInReporter.class);
+  /** The bridge discards a report after three intervals. */
+  private static final Duration REPORT_INTERVAL = Duration.ofMinutes(1);
+  private static final Duration RENEWAL_INTERVAL = Duration.ofSeconds(2);
+  private static final Duration REPORT_TIMEOUT = Duration.ofSeconds(20);
+  /** The bridge looks up each name, so a long list is split over several reports. */
+  private static final int MAX_LOADED_NAMES = 1000;
+
+  private final BridgeClient bridge;
+  private final AccountWatcher accounts;
+  private final Function<String, Owner> owners;
+  private final Supplier<? extends Collection<?>> otherSources, otherProviders;
+  private final Thread thread = new Thread(this, "fairlead-owners");
+  private volatile boolean stopped;
+  private long scannedAt = System.nanoTime() - REPORT_INTERVAL.toNanos();
+  private String lastProblem = "";
+  // The fields below are guarded by this.
+  private boolean hasScanned;
+  private List<JsonNode> lastReport;
+  private String digest = "";
+
+  BuiltInReporter(BridgeClient bridge, AccountWatcher accounts, Function<String, Owner> owners,
+      Supplier<? extends Collection<?>> otherSources, Supplier<? extends Collection<?>> otherProviders) {
+    this.bridge = bridge;
+    this.accounts = accounts;
+    this.owners = owners;
+    this.otherSources = otherSources;
+    this.otherProviders = otherProviders;
+  }
+
+  /** Sends a report if one is due. It only logs a failure, which is expected with an older bridge. */
+  void poll() {
+    try {
+      scan();
+      lastProblem = "";
+    } catch (Throwable e) { // Also catch errors: no other thread reports to the bridge.
+      if (!lastProblem.equals(e.toString())) {
+        lastProblem = e.toString();
+        log.warn("Fairlead: failed to report the names of built-in accounts to the bridge: {}", lastProblem);
+      }
+    }
+  }
+
+  private void scan() throws IOException {
+    // Other sources can be remote, so read them only when necessary.
+    boolean isDue = System.nanoTime() - scannedAt >= REPORT_INTERVAL.toNanos() || !findLoaded().isEmpty();
+    if (!isDue) {
+      report(List.of());
+      return;
+    }
+    if (accounts.builtIn.update(BuiltInAccounts.Source.OTHER_PROVIDERS, otherProviders.get())) {
+      accounts.reloadTentativeAccounts();
+    }
+    if (accounts.builtIn.update(BuiltInAccounts.Source.OTHER_SOURCES, otherSources.get())) {
+      accounts.reloadTentativeAccounts();
+    }
+    scannedAt = System.nanoTime();
+
+    synchronized (this) {
+      hasScanned = true;
+      lastReport = null;
+      report(findLoaded());
+    }
+  }
+
+  /** Sends a changed report, or renews an unchanged one. */
+  private synchronized void report(List<String> loaded) throws IOException {
+    if (!hasScanned || accounts.problem() != null || !accounts.builtIn.isComplete()) {
+      lastReport = null; // The next bridge can be of another version.
+      return;
+    }
+    List<JsonNode> builtIn = accounts.builtIn.toMessages().stream().map(this::withOwner).collect(Collectors.toList());
+    if (builtIn.equals(lastReport) && renew()) {
+      return;
+    }
+    String replica = accounts.replicaId();
+    String host = System.getenv().getOrDefault("HOSTNAME", "");
+    Map<String, ?> report =
+        Map.of("replica", replica, "host", host.isEmpty() ? replica : host, "accounts", builtIn, "loaded", loaded);
+    digest = bridge.call("ReportBuiltInAccounts", report, REPORT_TIMEOUT).path("digest").asText();
+    lastReport = builtIn;
+  }
+
+  /** Returns false if the report must be sent again. */
+  private boolean renew() throws IOException {
+    if (digest.isEmpty()) {
+      return true; // The bridge is too old for renewals.
+    }
+    try {
+      return bridge.call("RenewBuiltInReport", Map.of("replica", accounts.replicaId(), "digest", digest), REPORT_TIMEOUT)
+          .path("renewed").asBoolean();
+    } catch (IOException e) {
+      if (BridgeClient.isUnimplemented(e)) {
+        return false;
+      }
+      throw e;
+    }
+  }
+
+  private JsonNode withOwner(JsonNode account) {
+    if (!Clouddriver.PROVIDER_NAME.equals(account.path("provider").asText())) {
+      return account;
+    }
+    ObjectNode copy = BridgeClient.JSON.createObjectNode();
+    copy.setAll((ObjectNode) account);
+    return copy.put("owner", owners.apply(account.path("name").asText()).name());
+  }
+
+  @Override
+  public void afterSingletonsInstantiated() {
+    thread.setDaemon(true);
+    thread.start();
+  }
+
+  @Override
+  public void run() {
+    while (!stopped) {
+      try {
+        accounts.builtIn.awaitReload(RENEWAL_INTERVAL);
+        report(List.of());
+      } catch (InterruptedException e) {
+        return;
+      } catch (Throwable e) { // The next poll warns of a lasting failure.
+        log.debug("Fairlead: failed to report the owners of built-in accounts: {}", e.toString());
+      }
+    }
+  }
+
+  @Override
+  public void destroy() {
+    stopped = true;
+    thread.interrupt();
+  }
+
+  private List<String> findLoaded() {
+    return accounts.listAccounts().stream().filter(BuiltInAccounts::isTentative).map(a -> a.path("name").asText())
+        .filter(name -> owners.apply(name) == Owner.OWNER_AGENT && accounts.contains(name)).limit(MAX_LOADED_NAMES)
+        .collect(Collectors.toList());
+  }
+}

@@ -1,0 +1,537 @@
+package io.fairlead.clouddriver.core.commands;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
+import com.netflix.spinnaker.clouddriver.jobs.JobExecutionException;
+import com.netflix.spinnaker.clouddriver.jobs.JobExecutor;
+import com.netflix.spinnaker.clouddriver.jobs.JobRequest;
+import com.netflix.spinnaker.clouddriver.jobs.JobResult;
+import com.netflix.spinnaker.clouddriver.jobs.local.ReaderConsumer;
+import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.RequestContext;
+import io.fairlead.clouddriver.core.base.SelfCheck;
+import io.fairlead.clouddriver.core.base.UnusableKubeconfig;
+import io.fairlead.clouddriver.core.client.BridgeClient;
+import io.fairlead.clouddriver.core.client.BridgeRetry;
+import io.fairlead.clouddriver.optional.health.HealthCheck;
+import io.fairlead.clouddriver.optional.rollout.DeployHints;
+import io.fairlead.clouddriver.optional.rollout.OperationRun;
+import io.fairlead.clouddriver.optional.shared.UserAccess;
+import java.io.BufferedReader;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.FilterInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.InputStreamReader;
+import java.io.OutputStream;
+import java.io.StringReader;
+import java.io.StringWriter;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Sends the commands of agent accounts to the bridge and delegates all other commands.
+ *
+ * <p>Clouddriver relies on these invariants:
+ *
+ * <ul>
+ *   <li>Output and error are never null, and the consumer is always called.
+ *   <li>A failure in a cluster, an agent or the bridge is a FAILURE result with a message, not an exception. Only a
+ *       delete that was not started and an incomplete poll (see {@link PollScope}) throw.
+ *   <li>{@code killed}, which lets Clouddriver retry, is set only for reads and for commands that provably did not
+ *       start. It is never set for a namespace list.
+ * </ul>
+ */
+public final class AgentJobExecutor implements JobExecutor {
+  private static final Logger log = LoggerFactory.getLogger(AgentJobExecutor.class);
+  private static final Set<String> READ_VERBS = Set.of("get", "logs", "top", "rollout history");
+  /** A test in the bridge's kubectl package compares this list with the flags that the bridge parses. */
+  private static final Set<String> FLAGS_WITH_VALUE = Set.of(
+      "--container", "--current-replicas", "--field-manager", "--field-selector", "--filename", "--grace-period",
+      "--limit-bytes", "--namespace", "--output", "--patch", "--replicas", "--request-timeout", "--revision",
+      "--selector", "--since", "--since-time", "--tail", "--to-revision", "--type", "--v", "-c", "-f", "-l", "-n",
+      "-o", "-p", "-v");
+  /** The bridge enforces the command timeout. After this additional time, the bridge is considered dead. */
+  private static final Duration GRACE_TIMEOUT = Duration.ofSeconds(30);
+  private static final int MAX_STDERR_BYTES = 1 << 20;
+  /** How long to try to resume a command after losing the bridge, and the interval between attempts. */
+  private static final Duration RESUME_TIMEOUT = Duration.ofMinutes(2), RESUME_INTERVAL = Duration.ofSeconds(1);
+
+  private final JobExecutor delegate;
+  private final BridgeClient bridge;
+  private final Duration timeout;
+  private final Duration idleTimeout;
+  private final BridgeRetry taskRetry;
+  private final NamespaceLists namespaces;
+  public final UserAccess userAccess;
+  public final DeployHints deployHints = new DeployHints();
+
+  /**
+   * {@code idleTimeout} limits the time between frames. The bridge sends an empty frame immediately, and then
+   * heartbeats while a command runs.
+   */
+  public AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout) {
+    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT, new UserAccess(account -> false));
+  }
+
+  /** {@code taskRetry} determines how long the commands of a task wait for an unavailable bridge. */
+  public AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout,
+      BridgeRetry taskRetry, UserAccess userAccess) {
+    this.userAccess = userAccess;
+    this.taskRetry = taskRetry;
+    this.delegate = delegate;
+    this.bridge = bridge;
+    this.namespaces = new NamespaceLists(bridge, System::nanoTime);
+    this.timeout = timeout;
+    this.idleTimeout = idleTimeout;
+  }
+
+  @Override
+  public JobResult<String> runJob(JobRequest request) {
+    return isAgentCommand(request) ? run(request, AgentJobExecutor::readText)
+        : runLocally(AgentJobExecutor::readText, () -> delegate.runJob(request));
+  }
+
+  @Override
+  public <T> JobResult<T> runJob(JobRequest request, ReaderConsumer<T> consumer) {
+    return isAgentCommand(request) ? run(request, consumer)
+        : runLocally(consumer, () -> delegate.runJob(request, consumer));
+  }
+
+  /**
+   * Runs a command with Clouddriver's own executor. A program that cannot start becomes an ordinary failure. Otherwise
+   * the exception would abort Clouddriver's startup, for all accounts, when it lists one account's namespaces.
+   */
+  private static <T> JobResult<T> runLocally(ReaderConsumer<T> consumer, Supplier<JobResult<T>> run) {
+    try {
+      return run.get();
+    } catch (JobExecutionException e) {
+      String reason = findStartError(e);
+      if (reason == null) {
+        throw e;
+      }
+      log.warn("Fairlead: cannot start a command for an account of the built-in Kubernetes provider: {}", reason);
+      return JobResult.<T>builder().result(JobResult.Result.FAILURE).output(emptyOutput(consumer))
+          .error("error: " + reason + "\n").killed(false).build();
+    }
+  }
+
+  /** Returns ProcessBuilder's message if the program could not start, or null for any other failure. */
+  private static String findStartError(Throwable e) {
+    for (Throwable cause = e; cause != null; cause = cause.getCause()) {
+      if (cause instanceof IOException && cause.getMessage() != null
+          && cause.getMessage().startsWith("Cannot run program")) {
+        return cause.getMessage();
+      }
+    }
+    return null;
+  }
+
+  private static boolean isAgentCommand(JobRequest request) {
+    List<String> command = request.getTokenizedCommand();
+    if (command == null || command.isEmpty()) {
+      return false;
+    }
+    return command.get(0) != null && command.get(0).startsWith(Clouddriver.AGENT_SCHEME);
+  }
+
+  private static String readText(BufferedReader reader) throws IOException {
+    StringWriter all = new StringWriter();
+    reader.transferTo(all);
+    return all.toString();
+  }
+
+  private <T> JobResult<T> run(JobRequest request, ReaderConsumer<T> consumer) {
+    if (SelfCheck.intercept(request.getTokenizedCommand())) {
+      return JobResult.<T>builder().result(JobResult.Result.SUCCESS).output(emptyOutput(consumer))
+          .error("No resources found").killed(false).build();
+    }
+    List<String> command = request.getTokenizedCommand();
+    String account = command.get(0).substring(Clouddriver.AGENT_SCHEME.length());
+    List<String> arguments = UnusableKubeconfig.removeFlags(command.subList(1, command.size()));
+    OperationRun planned = OperationRun.currentFor(account);
+    if (planned != null) {
+      return runInOperation(planned, arguments, request, consumer);
+    }
+    // A namespace list must not look up the user, because Fiat's own request for the accounts waits for it. A poll
+    // caches the namespaces, so it needs more than their names.
+    if (isNamespaceList(arguments) && !PollScope.isActive()) {
+      return toJobResult(namespaces.list(account, () -> runRead(account, buildRequest(account, arguments))), consumer);
+    }
+    return runOnBridge(account, arguments, request, consumer);
+  }
+
+  private <T> JobResult<T> runOnBridge(String account, List<String> arguments, JobRequest request,
+      ReaderConsumer<T> consumer) {
+    boolean readOnly = isReadOnly(arguments);
+    // Only the commands of a task wait for the bridge. Other commands block Deck, Orca's workers or startup.
+    boolean waits = TaskRepository.threadLocalTask.get() != null;
+    Command command = new Command(waits ? taskRetry : BridgeRetry.NONE);
+    HealthCheck check = HealthCheck.claim(account, arguments);
+    T output = command.run(account, readOnly, () -> buildRequest(account, arguments, request, check), consumer);
+    if (check != null) {
+      check.recordExit(command.exit);
+    }
+    boolean success = command.succeeded();
+    if (output == null) {
+      output = emptyOutput(consumer);
+    }
+    if (PollScope.isActive() && !success && !command.isOnlyDenied()) {
+      throw PollScope.fail(
+          new JobExecutionException("Fairlead: keeping the cached resources: " + command.error().trim(), null));
+    }
+    if (success && !readOnly) {
+      TaskWarnings.addToTaskLog(command.error());
+    }
+    if (command.failure != null) {
+      log.warn("Fairlead: command for account \"{}\" failed: {}", account, command.failure);
+    }
+    if (command.killed && verbOf(arguments).equals("delete")) {
+      // To recreate a resource, Clouddriver deletes it and ignores a FAILURE result. Its apply would then hit the old
+      // resource, such as a finished job.
+      throw new JobExecutionException(command.error().trim(), null);
+    }
+    return JobResult.<T>builder()
+        .result(success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE)
+        .output(output)
+        .error(command.error())
+        .killed(command.killed && !isNamespaceList(arguments))
+        .build();
+  }
+
+  /**
+   * Handles a command of a group operation. The result is never killed, because Clouddriver would then retry the
+   * command for each member.
+   */
+  private static <T> JobResult<T> runInOperation(OperationRun run, List<String> arguments, JobRequest request,
+      ReaderConsumer<T> consumer) {
+    try {
+      return toJobResult(run.handleCommand(arguments, readStdin(request)), consumer);
+    } catch (IOException e) {
+      throw new JobExecutionException("Error reading input of job", e);
+    }
+  }
+
+  private static <T> JobResult<T> toJobResult(CommandResult result, ReaderConsumer<T> consumer) {
+    try {
+      T output = result.success ? consumer.consume(new BufferedReader(new StringReader(result.output)))
+          : emptyOutput(consumer);
+      return JobResult.<T>builder().result(result.success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE)
+          .output(output).error(result.error)
+          .killed(false).build();
+    } catch (IOException e) {
+      throw new JobExecutionException("Error parsing output of job", e);
+    }
+  }
+
+  /** Runs a read with the protocol's {@code Planning} and {@code UserAccess}. */
+  public CommandResult runPlanningRead(String group, List<String> arguments, Map<String, String> planning,
+      Map<String, Object> access) {
+    Map<String, Object> message = buildRequest(group, arguments);
+    message.put("planning", planning);
+    message.put("access", access);
+    return runRead(group, message); // GroupOperation retries its reads.
+  }
+
+  private CommandResult runRead(String account, Map<String, Object> message) {
+    Command command = new Command(BridgeRetry.NONE);
+    String output = command.run(account, true, () -> message, AgentJobExecutor::readText);
+    CommandResult result = new CommandResult(Objects.toString(output, ""), command.error(), command.succeeded());
+    result.noResponse = !command.exited;
+    result.rejected = command.rejected;
+    result.killed = command.exit.path("killed").asBoolean();
+    result.shared = command.exit.path("shared").asBoolean();
+    result.needsMember = command.exit.path("needsMember").asBoolean();
+    return result;
+  }
+
+  private static byte[] readStdin(JobRequest request) throws IOException {
+    if (request.getInputStream() == null) {
+      return new byte[0];
+    }
+    byte[] stdin = request.getInputStream().readAllBytes();
+    if (request.getInputStream() instanceof ByteArrayInputStream) {
+      request.getInputStream().reset(); // Spinnaker 1.28 and 1.29 reuse the request for retries.
+    }
+    return stdin;
+  }
+
+  private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request,
+      HealthCheck check) throws IOException {
+    Map<String, Object> message = buildRequest(account, arguments);
+    Map<String, Object> access = userAccess.lookUp(account);
+    message.put("access", isReadOnly(arguments) ? UserAccess.forRead(access) : access);
+    if (check != null) {
+      message.put("healthCheck", check.toMessage());
+    }
+    Map<String, Object> hint = TaskRepository.threadLocalTask.get() == null ? null : deployHints.take(account);
+    if (hint != null) {
+      message.put("deployHint", hint);
+    }
+    if (RequestContext.isFromDeck()) {
+      message.put("fromDeck", true);
+    }
+    if (PollScope.isActive()) {
+      message.put("poll", true);
+    }
+    if (request.getInputStream() != null) {
+      message.put("stdin", readStdin(request)); // Jackson encodes it in base64, as the protocol requires.
+    }
+    return message;
+  }
+
+  private Map<String, Object> buildRequest(String account, List<String> arguments) {
+    Map<String, Object> message = new HashMap<>();
+    message.put("account", account);
+    message.put("arguments", arguments);
+    message.put("timeoutMs", timeout.toMillis());
+    RequestContext.addCaller(message);
+    return message;
+  }
+
+  /** Returns the consumer's result for empty output, such as an empty list or string. */
+  private static <T> T emptyOutput(ReaderConsumer<T> consumer) {
+    try {
+      return consumer.consume(new BufferedReader(new StringReader("")));
+    } catch (IOException e) {
+      throw new JobExecutionException("Error parsing output of job: cannot parse empty output", e);
+    }
+  }
+
+  /**
+   * Reports whether the command lists namespaces, which Clouddriver does sequentially for all accounts at startup.
+   * Retries with backoff would delay startup for every account, and Clouddriver repeats the request after 30 s anyway.
+   */
+  private static boolean isNamespaceList(List<String> arguments) {
+    int n = arguments.size();
+    return n >= 2 && arguments.subList(n - 2, n).equals(List.of("get", "namespace"));
+  }
+
+  /** Reports whether the command is read-only. */
+  public static boolean isReadOnly(List<String> arguments) {
+    return READ_VERBS.contains(verbOf(arguments));
+  }
+
+  /** Returns the command's verb, which has two words for "rollout". */
+  private static String verbOf(List<String> arguments) {
+    String first = "";
+    for (int i = 0; i < arguments.size(); i++) {
+      String argument = Objects.toString(arguments.get(i), "");
+      if (!argument.startsWith("-")) {
+        if (!first.isEmpty() || !argument.equals("rollout")) {
+          return first + argument;
+        }
+        first = "rollout ";
+      }
+      if (FLAGS_WITH_VALUE.contains(argument)) {
+        i++;
+      }
+    }
+    return first;
+  }
+
+  /**
+   * Ignores close. Consumers close their reader (see {@link ReaderConsumer}), and Clouddriver's list parser does so as
+   * soon as its JSON ends, before the exit frame arrives.
+   */
+  private static final class NonClosingInputStream extends FilterInputStream {
+    NonClosingInputStream(InputStream in) {
+      super(in);
+    }
+
+    @Override
+    public void close() {
+      // Command.run releases the command.
+    }
+  }
+
+  /** A running command. The stream's content is the command's standard output. */
+  private final class Command extends InputStream {
+    private final long deadline = System.nanoTime() + timeout.plus(GRACE_TIMEOUT).toNanos();
+    private final ByteArrayOutputStream stderr = new ByteArrayOutputStream();
+    private final BridgeRetry retry;
+    private Map<String, Object> message;
+    private BridgeClient.Stream stream;
+    /** The token with which a bridge resumes the command after a broken stream; null if it cannot be resumed. */
+    private String resumeToken;
+    /** When the stream broke, in nanoseconds; 0 while connected. */
+    private long disconnectedAt;
+    private byte[] stdout = {};
+    private int position;
+    private boolean receivedFrame;
+    private boolean exited;
+    private int exitCode;
+    private boolean killed;
+    private boolean rejected;
+    private String failure;
+    private JsonNode exit = BridgeClient.JSON.createObjectNode();
+
+    Command(BridgeRetry retry) {
+      this.retry = retry;
+    }
+
+    /** Runs the command to completion. Returns the consumer's result, or null if a failure came first. */
+    <T> T run(String account, boolean readOnly, Callable<Map<String, Object>> request, ReaderConsumer<T> consumer) {
+      T output = null;
+      try {
+        message = request.call();
+        retry.run(account, this::start, BridgeClient::isUnavailable);
+        output = consumer.consume(new BufferedReader(new InputStreamReader(new NonClosingInputStream(this),
+            StandardCharsets.UTF_8)));
+        transferTo(OutputStream.nullOutputStream()); // The consumer may stop early, and the exit frame is last.
+      } catch (Exception e) {
+        recordFailure(e, account, readOnly);
+      } finally {
+        release();
+      }
+      return output;
+    }
+
+    /** Sends the command and reads the first frame. An error in place of that frame means that nothing started. */
+    private Void start() throws IOException {
+      release();
+      stream = bridge.stream("Execute", message, readTimeout());
+      readFrame();
+      return null;
+    }
+
+    boolean succeeded() {
+      return exited && exitCode == 0 && failure == null;
+    }
+
+    /** Reports whether a poll failed only for the kinds that the API server denied, so that its output is complete. */
+    boolean isOnlyDenied() {
+      return failure == null && exit.path("denied").asBoolean();
+    }
+
+    /** Returns how long to wait for the next frame. */
+    Duration readTimeout() {
+      Duration remaining = Duration.ofNanos(deadline - System.nanoTime());
+      return idleTimeout.compareTo(remaining) < 0 ? idleTimeout : remaining;
+    }
+
+    @Override
+    public int read() throws IOException {
+      byte[] one = new byte[1];
+      return read(one, 0, 1) < 0 ? -1 : one[0] & 0xff;
+    }
+
+    @Override
+    public int read(byte[] buffer, int offset, int length) throws IOException {
+      while (position == stdout.length && !exited) {
+        readFrame();
+      }
+      if (position == stdout.length) {
+        return -1;
+      }
+      int n = Math.min(length, stdout.length - position);
+      System.arraycopy(stdout, position, buffer, offset, n);
+      position += n;
+      return n;
+    }
+
+    private void readFrame() throws IOException {
+      JsonNode frame;
+      try {
+        stream.setReadTimeout(readTimeout());
+        frame = stream.next();
+        if (frame == null) {
+          throw new IOException("the response from the bridge ended without an exit code");
+        }
+      } catch (IOException e) {
+        if (resumeToken == null) {
+          throw e;
+        }
+        resume(e);
+        return;
+      }
+      receivedFrame = true;
+      disconnectedAt = 0;
+      if (frame.has("resume")) {
+        resumeToken = frame.get("resume").asText();
+      }
+      if (frame.has("stdout")) {
+        resumeToken = null; // Output that the consumer has read cannot be replayed.
+        stdout = frame.get("stdout").binaryValue();
+        position = 0;
+      } else if (frame.has("stderr")) {
+        byte[] chunk = frame.get("stderr").binaryValue();
+        stderr.write(chunk, 0, Math.min(chunk.length, MAX_STDERR_BYTES - stderr.size()));
+      } else if (frame.has("exit")) {
+        exited = true;
+        exit = frame.get("exit");
+        exitCode = exit.path("code").asInt();
+        killed = exit.path("killed").asBoolean();
+      }
+    }
+
+    /** Resumes the command on the same bridge after it recovers, or on another bridge. */
+    private void resume(IOException reason) throws IOException {
+      log.warn("Fairlead: lost the connection to the bridge during a command for account \"{}\"; trying to resume the command: {}", message.get("account"), reason.getMessage());
+      disconnectedAt = disconnectedAt == 0 ? System.nanoTime() : disconnectedAt;
+      stream.close();
+      while (true) {
+        long remaining = deadline - System.nanoTime() - GRACE_TIMEOUT.toNanos();
+        if (remaining <= 0 || System.nanoTime() - disconnectedAt > RESUME_TIMEOUT.toNanos()) {
+          throw reason;
+        }
+        message.put("resume", resumeToken);
+        message.put("timeoutMs", remaining / 1_000_000);
+        try {
+          Thread.sleep(RESUME_INTERVAL.toMillis());
+          stream = bridge.stream("Execute", message, readTimeout());
+          return;
+        } catch (InterruptedException e) {
+          Thread.currentThread().interrupt();
+          throw reason;
+        } catch (IOException e) {
+          log.debug("Fairlead: no bridge has resumed the command yet", e);
+        }
+      }
+    }
+
+    /** Records a failure that occurred outside the cluster. */
+    void recordFailure(Exception e, String account, boolean readOnly) {
+      if (exited) {
+        // The command has exited, but the consumer cannot parse its output. Partial output is useless. If the command
+        // itself failed, its standard error is the better message.
+        failure = exitCode != 0 ? null : "account \"" + account + "\": cannot read the output: " + e;
+        return;
+      }
+      boolean notStarted = e instanceof BridgeClient.NotStartedException && !receivedFrame;
+      killed = notStarted || readOnly;
+      rejected = e instanceof BridgeClient.RejectedException && !((BridgeClient.RejectedException) e).exhausted;
+      boolean waited = notStarted && BridgeClient.isUnavailable(e) && !retry.timeout.isZero();
+      failure = "account \"" + account + "\": " + (e.getMessage() == null ? e : e.getMessage())
+          + (waited ? "; waited " + retry.timeout.toSeconds() + "s" : "")
+          + (notStarted ? "; the command was not started" : readOnly ? ""
+          : " (outcome unknown); the cluster may have been changed, so check the resource before you retry");
+    }
+
+    String error() {
+      String text = stderr.toString(StandardCharsets.UTF_8);
+      return failure == null ? text : text + "error: " + failure + "\n";
+    }
+
+    /** Releases the stream. This is not close(), which a consumer calls before the exit code has arrived. */
+    void release() {
+      if (stream == null) {
+        return;
+      }
+      if (exited) {
+        stream.drain();
+      }
+      stream.close();
+    }
+  }
+}

@@ -1,0 +1,87 @@
+package io.fairlead.clouddriver.optional.health;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.MissingNode;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.function.LongSupplier;
+
+/**
+ * Attaches the protocol's {@code HealthCheck} to the command with which Clouddriver reads one resource, and receives
+ * the result. {@link AgentJobExecutor} finds the check through the thread that runs the read.
+ */
+public final class HealthCheck {
+  private static final ThreadLocal<HealthCheck> CURRENT = new ThreadLocal<>();
+
+  private final String account;
+  private final LongSupplier holdMillis;
+  /** The arguments of the checked command, or null if the read has not run such a command. */
+  private List<String> command;
+  private JsonNode health = MissingNode.getInstance();
+
+  /** {@code holdMillis} returns how long the bridge may still delay its response. */
+  public HealthCheck(String account, LongSupplier holdMillis) {
+    this.account = account;
+    this.holdMillis = holdMillis;
+  }
+
+  /** Runs one of Clouddriver's reads with this check. */
+  public Object run(Callable<?> read) throws Exception {
+    CURRENT.set(this);
+    try {
+      return read.call();
+    } finally {
+      CURRENT.remove();
+    }
+  }
+
+  /**
+   * Returns this thread's check if it applies to the command, or null. A check applies to the first command that gets
+   * one resource by name, and to Clouddriver's retries of that command.
+   */
+  public static HealthCheck claim(String account, List<String> arguments) {
+    HealthCheck check = CURRENT.get();
+    if (check == null || !check.account.equals(account)) {
+      return null;
+    }
+    if (check.command == null && isGetByName(arguments)) {
+      check.command = List.copyOf(arguments);
+    }
+    return arguments.equals(check.command) ? check : null;
+  }
+
+  private static boolean isGetByName(List<String> arguments) {
+    int n = arguments.size();
+    return n >= 3 && "get".equals(arguments.get(n - 3)) && !arguments.get(n - 1).startsWith("-");
+  }
+
+  /** Returns the protocol's {@code HealthCheck}. */
+  public Map<String, Long> toMessage() {
+    return Map.of("holdMs", holdMillis.getAsLong());
+  }
+
+  public void recordExit(JsonNode exit) {
+    health = exit.path("health");
+  }
+
+  /** Returns the protocol's {@code Health}, or a missing node if the bridge has nothing to add. */
+  public JsonNode health() {
+    return health;
+  }
+
+  /** Reports whether the read ran a command that gets one resource. */
+  public boolean isClaimed() {
+    return command != null;
+  }
+
+  /** Returns the kind and name of the resource, such as "deployment web". The check must have been claimed. */
+  public String resourceName() {
+    return String.join(" ", command.subList(command.size() - 2, command.size()));
+  }
+
+  /** Returns a key that identifies the resource among all accounts and namespaces. */
+  public String resourceKey() {
+    return account + " " + command;
+  }
+}

@@ -1,0 +1,13 @@
+/**
+ * Adds the bridge's health results to the status of manifests and Jobs, and holds Orca's reads of pending ones. The
+ * package {@code checks} has the plugin's entry in /health.
+ *
+ * <p>Invariants:
+ * <ul>
+ *   <li>The bridge decides whether a resource is healthy. This package only applies the result.
+ *   <li>A result can make Clouddriver's status worse, but never better.
+ *   <li>Only Orca's reads of agent accounts and groups are held.
+ *   <li>Text from a cluster reaches a status message only through {@code DisplayText}.
+ * </ul>
+ */
+package io.fairlead.clouddriver.optional.health;

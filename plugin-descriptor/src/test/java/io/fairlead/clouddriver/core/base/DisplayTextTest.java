@@ -1,0 +1,41 @@
+package io.fairlead.clouddriver.core.base;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class DisplayTextTest {
+  @Test
+  void leavesOrdinaryTextUnchanged() {
+    for (String line : List.of("pod web-1, container app: cannot pull image \"example.com/app:v1\"",
+        "3 pods: key DB_HOST not found (retrying)", "0/3 nodes are available", "")) {
+      assertEquals(line, DisplayText.format(line));
+    }
+  }
+
+  @Test
+  void turnsLinesWithMarkupIntoCodeSpans() {
+    for (String line : List.of("see <img src=x>", "see ![a](b)", "a *b* c", "a _b_ c", "# title", "- item", "1. item",
+        "===", "~~~", "a &lt; b", "path\\")) {
+      assertEquals("`" + line + "`", DisplayText.format(line));
+    }
+  }
+
+  @Test
+  void keepsTextInsideItsCodeSpan() {
+    assertEquals("`' <b> '''`", DisplayText.format("` <b> ```"));
+    assertEquals("a  \n`<b>`  \nc d", DisplayText.format("a\r\n\n    <b>\rc\u001bd"));
+  }
+
+  @Test
+  void disablesPipelineExpressions() {
+    assertEquals("value $ {1 + 1}", DisplayText.format("value ${1 + 1}"));
+  }
+
+  @Test
+  void truncatesLongTextBetweenCharacters() {
+    String kept = "a" + "😀".repeat(DisplayText.MAX_LENGTH - 1);
+    assertEquals(kept + "…", DisplayText.format(kept + "😀"));
+  }
+}
