@@ -15,7 +15,7 @@ import (
 // The plugin finds the verb of a command line to tell a read from a change, so it must skip the same values.
 func TestFlags_MatchThePlugin(t *testing.T) {
 	source, err := os.ReadFile(
-		"../../../../../plugin-descriptor/src/main/java/io/fairlead/clouddriver/execute/AgentJobExecutor.java")
+		"../../../../../plugin-descriptor/src/main/java/io/fairlead/clouddriver/core/commands/AgentJobExecutor.java")
 	must.NoError(t, err)
 	got := regexp.MustCompile(`-[\w-]+`).FindAllString(
 		string(regexp.MustCompile(`FLAGS_WITH_VALUE =[^;]*`).Find(source)), -1)

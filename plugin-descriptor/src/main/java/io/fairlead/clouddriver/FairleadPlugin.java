@@ -40,7 +40,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
 
   /** Installs the hooks, or returns the reasons why the plugin must stay disabled. */
   private List<String> installHooks(DefaultListableBeanFactory beans) {
-    List<String> missing = RequiredClasses.findMissing();
+    List<String> missing = RequiredClasses.findMissing(RequiredClasses.NAMES);
     if (!missing.isEmpty()) {
       return List.of("this Clouddriver has no " + String.join(", ", missing) + "; " + SelfCheck.UNSUPPORTED_RELEASE_FIX);
     }

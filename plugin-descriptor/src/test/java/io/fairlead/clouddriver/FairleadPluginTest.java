@@ -16,6 +16,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
@@ -50,6 +51,11 @@ class FairleadPluginTest {
 
   /** Starts the plugin in a Clouddriver that lacks the hidden classes, and returns Clouddriver's beans. */
   static DefaultListableBeanFactory start(Predicate<String> isHidden, Map<String, Object> settings) throws Exception {
+    return start(PLUGIN_CLASSES, isHidden, settings);
+  }
+
+  static DefaultListableBeanFactory start(URL classes, Predicate<String> isHidden, Map<String, Object> settings)
+      throws Exception {
     ClassLoader application = new ClassLoader(FairleadPluginTest.class.getClassLoader()) {
       @Override
       protected Class<?> loadClass(String name, boolean resolve) throws ClassNotFoundException {
@@ -60,7 +66,7 @@ class FairleadPluginTest {
       }
     };
     // The loader stays open, because the beans load more classes when they are used.
-    ClassLoader loader = new URLClassLoader(new URL[] {PLUGIN_CLASSES}, application);
+    ClassLoader loader = new URLClassLoader(new URL[] {classes}, application);
     PrivilegedSpringPlugin plugin = (PrivilegedSpringPlugin) loader.loadClass(FairleadPlugin.class.getName())
         .getConstructor(PluginWrapper.class)
         .newInstance(new PluginWrapper(new DefaultPluginManager(), new DefaultPluginDescriptor(), null, loader));
@@ -122,16 +128,35 @@ class FairleadPluginTest {
     }
   }
 
+  /** Returns the classes of Clouddriver that the plugin's packages need, if their names match a pattern. */
+  private static Set<String> findNeededClasses(String dependencies, String packagePattern) {
+    Pattern dependency =
+        Pattern.compile("io\\.fairlead\\.clouddriver\\." + packagePattern + "\\S+ +-> ((?:com|org)\\.\\S+)");
+    return dependency.matcher(dependencies).results().map(match -> match.group(1))
+        .filter(FRAMEWORK.asMatchPredicate().or(OPTIONAL.asMatchPredicate()).negate())
+        .filter(BUNDLED.asMatchPredicate().negate()).collect(Collectors.toCollection(TreeSet::new));
+  }
+
   @Test
   void listsEveryClassThatTheCompiledPluginNeeds() throws Exception {
     StringWriter output = new StringWriter();
     PrintWriter writer = new PrintWriter(output);
     assertEquals(0, ToolProvider.findFirst("jdeps").orElseThrow()
         .run(writer, writer, "-verbose:class", Path.of(PLUGIN_CLASSES.toURI()).toString()));
-    Set<String> used = Pattern.compile("-> ((?:com|org)\\.\\S+)").matcher(output.toString()).results()
-        .map(match -> match.group(1)).filter(FRAMEWORK.asMatchPredicate().or(OPTIONAL.asMatchPredicate()).negate())
-        .filter(BUNDLED.asMatchPredicate().negate()).collect(Collectors.toCollection(TreeSet::new));
-    assertEquals(used, new TreeSet<>(RequiredClasses.NAMES));
+    String dependencies = output.toString();
+
+    Map<String, Set<String>> needed = new TreeMap<>();
+    Map<String, Set<String>> listed = new TreeMap<>();
+    needed.put("core", findNeededClasses(dependencies, "(?!optional\\.)"));
+    listed.put("core", new TreeSet<>(RequiredClasses.NAMES));
+    // The shared classes have no list, so they may need only what the core needs.
+    needed.get("core").addAll(findNeededClasses(dependencies, "optional\\.shared\\."));
+    for (OptionalParts.Entry part : OptionalParts.ALL) {
+      needed.put(part.name, findNeededClasses(dependencies, "optional\\." + part.name + "\\."));
+      needed.get(part.name).removeAll(needed.get("core"));
+      listed.put(part.name, new TreeSet<>(RequiredClasses.BY_PART.getOrDefault(part.name, List.of())));
+    }
+    assertEquals(needed, listed);
   }
 
   /** Returns the self-check warnings in a Clouddriver that has the SQL cache, and none of the beans with a hook. */

@@ -3,7 +3,10 @@ package io.fairlead.clouddriver;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.io.File;
 import java.io.IOException;
+import java.io.PrintWriter;
+import java.io.StringWriter;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -14,9 +17,11 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.spi.ToolProvider;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Checks the dependencies between the plugin's packages. It reads the sources, because javac inlines constants. */
 class PackageLayoutTest {
@@ -28,19 +33,19 @@ class PackageLayoutTest {
   private static final Map<String, Set<String>> ALLOWED = new LinkedHashMap<>();
 
   static {
-    allow("core");
-    allow("sql");
-    allow("holds", "core");
-    allow("execute", "core");
-    allow("accounts", "core", "sql");
-    allow("caching", "core", "execute");
-    allow("rollout", "core", "execute", "holds");
-    allow("health", "core", "execute", "holds", "sql");
-    allow("reads", "core", "sql");
-    allow("deck", "core");
-    allow("fiat", "core");
-    allow("checks", "core", "sql");
-    allow(ROOT, ALLOWED.keySet().toArray(String[]::new));
+    allow("core.base");
+    allow("core.queries");
+    allow("core.client", "core.base");
+    allow("core.commands", "core.base", "core.client");
+    allow("core.accounts", "core.base", "core.client", "core.queries");
+    allow("core.cache", "core.base", "core.client", "core.commands");
+    allow("core", listAllowed());
+    allow(ROOT, listAllowed());
+
+    // A part uses no other part, so that each can be deleted alone.
+    allow("optional.shared", listAllowedExceptRoot());
+    String[] usableByParts = listAllowedExceptRoot();
+    OptionalParts.ALL.forEach(part -> allow("optional." + part.name, usableByParts));
   }
 
   private static void allow(String name, String... dependencies) {
@@ -48,6 +53,14 @@ class PackageLayoutTest {
       throw new IllegalArgumentException("package " + name + " may use only the packages that are listed before it");
     }
     ALLOWED.put(name, Set.of(dependencies));
+  }
+
+  private static String[] listAllowed() {
+    return ALLOWED.keySet().toArray(String[]::new);
+  }
+
+  private static String[] listAllowedExceptRoot() {
+    return ALLOWED.keySet().stream().filter(name -> !name.equals(ROOT)).toArray(String[]::new);
   }
 
   private static List<Path> listSources() throws IOException {
@@ -83,7 +96,23 @@ class PackageLayoutTest {
         }
       }
     }
-    assertEquals(List.of(), violations, "pass a function or a small interface from Hooks instead");
+    assertEquals(List.of(), violations, "attach to the core through Part, and to a part through optional.shared");
+  }
+
+  @Test
+  void coreCompilesWithoutOptionalParts(@TempDir Path output) throws IOException {
+    String libraries = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
+        .filter(entry -> entry.endsWith(".jar")).collect(Collectors.joining(File.pathSeparator));
+    List<String> arguments = new ArrayList<>(List.of("-proc:none", "-cp", libraries, "-d", output.toString()));
+    listSources().stream().filter(file -> !file.startsWith(SOURCES.resolve("optional")))
+        .forEach(file -> arguments.add(file.toString()));
+
+    StringWriter errors = new StringWriter();
+    PrintWriter writer = new PrintWriter(errors);
+    int exitCode = ToolProvider.findFirst("javac").orElseThrow().run(writer, writer, arguments.toArray(String[]::new));
+
+    assertEquals(0, exitCode, errors.toString());
+    assertTrue(Files.exists(output.resolve("io/fairlead/clouddriver/FairleadPlugin.class")));
   }
 
   @Test

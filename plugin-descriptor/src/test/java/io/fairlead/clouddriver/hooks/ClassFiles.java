@@ -71,10 +71,10 @@ final class ClassFiles implements AutoCloseable {
     return type.name.startsWith(PLUGIN_PACKAGE);
   }
 
-  /** Returns the seam of one of the plugin's classes, which is its package. */
+  /** Returns the seam of one of the plugin's classes, which is the last element of its package. */
   static String seamOf(ClassNode type) {
     String[] path = type.name.substring(PLUGIN_PACKAGE.length()).split("/");
-    return path.length == 1 ? ROOT_SEAM : path[0];
+    return path.length == 1 ? ROOT_SEAM : path[path.length - 2];
   }
 
   /** Returns the class with an internal name, such as java/util/Map$Entry, without its code. */

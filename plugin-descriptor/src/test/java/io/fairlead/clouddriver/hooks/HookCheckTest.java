@@ -88,7 +88,7 @@ class HookCheckTest {
   void namesAddedMethodThatThePluginMustImplement() throws IOException {
     change(EXECUTOR, type ->
         type.methods.add(new MethodNode(Opcodes.ACC_PUBLIC | Opcodes.ACC_ABSTRACT, "cancel", "(I)V", null, null)));
-    assertEquals(Set.of("[execute] AgentJobExecutor: unimplemented method " + EXECUTOR + ".cancel(int): void"),
+    assertEquals(Set.of("[commands] AgentJobExecutor: unimplemented method " + EXECUTOR + ".cancel(int): void"),
         check("1.38"));
   }
 

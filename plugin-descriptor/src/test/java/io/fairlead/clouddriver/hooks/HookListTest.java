@@ -26,16 +26,17 @@ class HookListTest {
   static void readPlugin() throws Exception {
     lines = Files.readAllLines(Path.of("hooks.txt"));
     List<ClassNode> plugin = ClassFiles.readPlugin(Path.of("target/classes"));
-    // RequiredClasses repeats the compiled references, which HookCheck reads from the jar.
-    plugin.removeIf(type -> type.name.endsWith("/RequiredClasses"));
+    // RequiredClasses repeats the compiled references, which HookCheck reads from the jar. OptionalParts names only
+    // the plugin's own classes.
+    plugin.removeIf(type -> type.name.endsWith("/RequiredClasses") || type.name.contains("/OptionalParts"));
     ReflectiveNames names = new ReflectiveNames(plugin);
     namesBySeam = names.listNames();
     constantsBySeam = names.listConstants();
   }
 
-  /** Reports whether a seam's code can serve a listed class. The root package installs the hooks of all seams. */
+  /** Reports whether a seam's code can serve a listed class. */
   private static boolean serves(String seam, ListedClass listed) {
-    return seam.equals(listed.seam) || seam.equals(ClassFiles.ROOT_SEAM);
+    return seam.equals(listed.seam);
   }
 
   private static Set<String> memberNames(ListedClass listed) {
@@ -102,7 +103,7 @@ class HookListTest {
   void findsNamesBehindHelpersConstantsAndComparisons() {
     Set<String> unlisted = findUnlisted(List.of());
     for (String name : List.of("[health] setSucceeded", "[rollout] convertOperation", "[accounts] listByType",
-        "[rollout] complete", "[core] kubeconfigFile", "[root] executorService", "[checks] DualTaskRepository")) {
+        "[rollout] complete", "[base] kubeconfigFile", "[fiat] executorService", "[probes] DualTaskRepository")) {
       assertTrue(unlisted.contains(name), name);
     }
   }

@@ -11,34 +11,31 @@ import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.base.SelfCheck;
 import io.fairlead.clouddriver.core.base.Settings;
 import io.fairlead.clouddriver.core.client.BridgeClient;
-import io.fairlead.clouddriver.optional.inspections.Inspections;
-import io.fairlead.clouddriver.optional.listing.AccountListing;
-import io.fairlead.clouddriver.optional.scans.CredentialResolver;
-import io.fairlead.clouddriver.optional.shared.InClusterConfig;
-import io.fairlead.clouddriver.optional.shared.SplitService;
-import java.nio.file.Path;
+import io.fairlead.clouddriver.core.client.StatusRequest;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
-import org.springframework.core.env.Environment;
 
 /** Connects this package to Clouddriver's account source, loader, storage and credentials factory. */
 public final class AccountHooks {
-  /** Where Kubernetes mounts a pod's service account. */
-  private static final Path SERVICE_ACCOUNT_DIR = Path.of("/var/run/secrets/kubernetes.io/serviceaccount");
   private static final String SOURCE_BEAN = "fairleadAccountSource";
+
+  public final ClouddriverAccounts clouddriverAccounts;
 
   private final DefaultListableBeanFactory beans;
   private final Clouddriver clouddriver;
-  private final ClouddriverAccounts clouddriverAccounts;
   private final BridgeClient bridge;
   private final SelfCheck selfCheck;
   private final AccountKinds kinds; // Null if this Clouddriver does not support it.
+  private final Consumer<Object> credentialsListener;
+  private volatile StoredAccounts storedAccounts; // Null if Clouddriver has no account storage.
 
+  /** {@code credentialsListener} gets the credentials of each agent account, before Clouddriver uses them. */
   public AccountHooks(DefaultListableBeanFactory beans, Clouddriver clouddriver, BridgeClient bridge,
-      SelfCheck selfCheck) {
+      SelfCheck selfCheck, Consumer<Object> credentialsListener) {
+    this.credentialsListener = credentialsListener;
     this.beans = beans;
     this.clouddriver = clouddriver;
     this.clouddriverAccounts = new ClouddriverAccounts(beans, clouddriver);
@@ -48,24 +45,18 @@ public final class AccountHooks {
   }
 
   /**
-   * Registers the beans. statusHeaders and statusRequest return the headers and the message of each status request to
-   * the bridge. statusListener gets each response, and must not block.
+   * Registers the beans. statusRequest returns each status request to the bridge. statusListener gets each response,
+   * and must not block.
    */
-  public void registerBeans(Settings settings, Supplier<Map<String, String>> statusHeaders,
-      Supplier<Map<String, ?>> statusRequest, Consumer<JsonNode> statusListener) {
+  public void registerBeans(Settings settings, Supplier<StatusRequest> statusRequest, Consumer<JsonNode> statusListener) {
     Beans.register(beans, "fairleadAccounts", AccountWatcher.class,
-        () -> new AccountWatcher(bridge, settings, kinds != null, statusHeaders, statusRequest, statusListener));
+        () -> new AccountWatcher(bridge, settings, kinds != null, statusRequest, statusListener));
     Beans.register(beans, SOURCE_BEAN, clouddriverAccounts.accountSourceType(),
         () -> new AccountSource(watcher(), clouddriver.managedAccount, clouddriverAccounts::configuredAccounts));
     Beans.register(beans, "fairleadReloader", AccountReloader.class, this::createReloader);
     Beans.register(beans, "fairleadBuiltInReporter", BuiltInReporter.class,
         () -> new BuiltInReporter(bridge, watcher(), clouddriverAccounts::ownerOf, clouddriverAccounts::otherAccounts,
             clouddriver::otherProviderAccounts));
-    // The other services of a split Clouddriver can have other service accounts, and deploy nothing.
-    if (SplitService.runsOperations(beans.getBean(Environment.class))) {
-      Beans.register(beans, "fairleadInspections", Inspections.class, this::createInspections);
-    }
-    Beans.register(beans, "fairleadStorage", AccountStorageProxy.class, this::createStorageProxy);
   }
 
   /** Returns the holder of the bridge's account list. The first call creates that bean. */
@@ -83,13 +74,14 @@ public final class AccountHooks {
   /** Returns a proxy for the credentials factory, the account loader or the storage, and any other bean unchanged. */
   public Object wrap(Object bean) {
     if (kinds != null && kinds.isFactory(bean)) {
-      return kinds.wrapFactory(bean, new AccountListing()::optimize);
+      return kinds.wrapFactory(bean, credentialsListener);
     }
     if (ClouddriverAccounts.isLoader(bean)) {
       return new SerialLoader<>((AbstractCredentialsLoader<?>) bean, watcher());
     }
     if (ClouddriverAccounts.isRepository(bean)) {
-      return beans.getBean(AccountStorageProxy.class).wrap(bean);
+      storedAccounts = new StoredAccounts(watcher(), bean);
+      return storedAccounts.createProxy();
     }
     return bean;
   }
@@ -97,6 +89,11 @@ public final class AccountHooks {
   /** Reports whether Clouddriver has loaded a Kubernetes account with this name, built-in or not. */
   public boolean isLoaded(String name) {
     return clouddriverAccounts.serves(name);
+  }
+
+  /** Returns a stored account with its secret references resolved. Clouddriver must have account storage. */
+  public Object findStored(String name) {
+    return storedAccounts.find(name);
   }
 
   private AccountKinds createAccountKinds() {
@@ -108,19 +105,6 @@ public final class AccountHooks {
           + "), so Clouddriver's heap grows with the CRDs of each account");
       return null;
     }
-  }
-
-  private AccountStorageProxy createStorageProxy() {
-    return new AccountStorageProxy(bridge, watcher(), clouddriver.managedAccount, clouddriverAccounts::serves,
-        clouddriverAccounts::otherAccounts,
-        new CredentialResolver(clouddriverAccounts::localPath, SERVICE_ACCOUNT_DIR, System::getenv));
-  }
-
-  private Inspections createInspections() {
-    AccountWatcher accounts = watcher();
-    return new Inspections(bridge, () -> accounts.problem() == null, accounts.builtIn::findDefinition,
-        clouddriverAccounts::kubectlPrefix, new InClusterConfig(SERVICE_ACCOUNT_DIR, System::getenv),
-        beans.getBean(Environment.class).getProperty("kubernetes.v2.apply-app-labels", Boolean.class, true));
   }
 
   private AccountReloader createReloader() {

@@ -4,6 +4,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import io.fairlead.clouddriver.core.base.BoundedMap;
 import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.base.Proxies;
+import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.Subclasses;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import java.lang.reflect.Field;
@@ -28,7 +29,7 @@ import org.springframework.util.ReflectionUtils;
  * own ObjectMapper. Here, a handler is created on first use and shared by all accounts. Lookups read the latest account
  * list, so they make no request, and a new CRD does not rebuild the account.
  */
-public final class AccountKinds {
+final class AccountKinds {
   /** The priority of Clouddriver's unregistered custom resources, which it deploys last. */
   private static final String DEPLOY_PRIORITY = "1000";
   private static final int MAX_HANDLERS = 1000;
@@ -66,11 +67,11 @@ public final class AccountKinds {
       throw new NoSuchMethodException(factory.getName() + ".build");
     }
     customResource = Class.forName(Clouddriver.CUSTOM_RESOURCE, false, loader);
-    accountName = findField(credentials, "accountName");
-    kubectlExecutable = findField(credentials, "kubectlExecutable");
-    propertyRegistry = findField(credentials, "resourcePropertyRegistry");
-    kindRegistry = findField(credentials, "kindRegistry");
-    kindMap = findField(kindRegistry.getType(), "kindMap");
+    accountName = Reflection.openField(credentials, "accountName");
+    kubectlExecutable = Reflection.openField(credentials, "kubectlExecutable");
+    propertyRegistry = Reflection.openField(credentials, "resourcePropertyRegistry");
+    kindRegistry = Reflection.openField(credentials, "kindRegistry");
+    kindMap = Reflection.openField(kindRegistry.getType(), "kindMap");
     if (!propertyRegistry.getType().isInterface() || kindMap.getType() != Map.class) {
       throw new NoSuchFieldException("unexpected type of " + propertyRegistry + " or " + kindMap);
     }
@@ -90,12 +91,6 @@ public final class AccountKinds {
         .filter(method -> method.getParameterCount() > 0 && method.getParameterTypes()[0] == customResource)
         .max(Comparator.comparingInt(Method::getParameterCount))
         .orElseThrow(() -> new NoSuchMethodException(properties.getName() + ".fromCustomResource"));
-  }
-
-  public static Field findField(Class<?> type, String name) throws NoSuchFieldException {
-    Field field = type.getDeclaredField(name);
-    field.setAccessible(true);
-    return field;
   }
 
   /** Reports whether a bean creates the credentials of Kubernetes accounts. */

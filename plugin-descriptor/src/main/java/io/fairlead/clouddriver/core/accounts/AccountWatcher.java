@@ -3,8 +3,10 @@ package io.fairlead.clouddriver.core.accounts;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.MissingNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import io.fairlead.clouddriver.core.base.Settings;
 import io.fairlead.clouddriver.core.client.BridgeClient;
+import io.fairlead.clouddriver.core.client.StatusRequest;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -46,8 +48,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   private final BridgeClient bridge;
   final Settings settings;
   private final boolean compact;
-  private final Supplier<Map<String, String>> statusHeaders;
-  private final Supplier<Map<String, ?>> statusRequest;
+  private final Supplier<StatusRequest> statusRequest;
   private final Consumer<JsonNode> statusListener;
   private final Path stateFile;
   private final Thread thread = new Thread(this, "fairlead-accounts");
@@ -59,7 +60,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   private Map<String, JsonNode> accounts = new TreeMap<>(); // Protocol Accounts by name; copied on write.
   private ObjectNode kindSets = BridgeClient.JSON.createObjectNode(); // CustomKindSets by key; copied on write.
   private long version; // Increases whenever Clouddriver must reload its accounts.
-  private Capture capture = Capture.EMPTY;
+  public Capture capture = Capture.EMPTY;
   private final Set<String> pending = new TreeSet<>(); // Stored accounts that await the bridge's takeover.
   private Set<String> moved; // See setMovedAccounts. Null until that call or the first complete list.
   private boolean startupWaitDone; // Startup has already waited for the first list.
@@ -73,18 +74,17 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   private final ThreadLocal<AccountSnapshot[]> loadSnapshot = new ThreadLocal<>();
 
   AccountWatcher(BridgeClient bridge, Settings settings) {
-    this(bridge, settings, true, Map::of, Map::of, response -> {});
+    this(bridge, settings, true, StatusRequest::new, response -> {});
   }
 
   /**
-   * statusHeaders and statusRequest return the headers and the message of each status request. statusListener gets each
-   * response, and must not block. compact requests lists whose custom kinds need {@link AccountKinds}.
+   * statusRequest returns each status request. statusListener gets each response, and must not block. compact
+   * requests lists whose custom kinds need {@link AccountKinds}.
    */
-  AccountWatcher(BridgeClient bridge, Settings settings, boolean compact, Supplier<Map<String, String>> statusHeaders,
-      Supplier<Map<String, ?>> statusRequest, Consumer<JsonNode> statusListener) {
+  AccountWatcher(BridgeClient bridge, Settings settings, boolean compact, Supplier<StatusRequest> statusRequest,
+      Consumer<JsonNode> statusListener) {
     this.statusListener = statusListener;
     this.statusRequest = statusRequest;
-    this.statusHeaders = statusHeaders;
     this.compact = compact;
     this.bridge = bridge;
     this.settings = settings;
@@ -164,6 +164,11 @@ public final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
+  /** Returns Clouddriver's own definition of a Kubernetes account, even if an agent replaces it, or null. */
+  public CredentialsDefinition findBuiltInDefinition(String name) {
+    return builtIn.findDefinition(name);
+  }
+
   /** Returns an ID that differs between Clouddriver's pods, and stays the same when a container restarts. */
   String replicaId() {
     return UUID.nameUUIDFromBytes((System.getenv("HOSTNAME") + stateFile).getBytes(StandardCharsets.UTF_8)).toString();
@@ -174,21 +179,21 @@ public final class AccountWatcher implements DisposableBean, Runnable {
     return System.getenv().getOrDefault("HOSTNAME", "replica") + "/" + replicaId().substring(0, 6);
   }
 
-  Capture capture() {
+  public Capture capture() {
     synchronized (lock) {
       return capture;
     }
   }
 
   /** Returns the stored accounts that the bridge should take over, even if it has not been notified yet. */
-  Set<String> pendingAccounts() {
+  public Set<String> pendingAccounts() {
     synchronized (lock) {
       return new TreeSet<>(pending);
     }
   }
 
   /** Marks an account as pending. Returns false if it already was. */
-  boolean addPending(String name) {
+  public boolean addPending(String name) {
     synchronized (lock) {
       if (!pending.add(name)) {
         return false;
@@ -199,7 +204,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   }
 
   /** Clears the pending mark. Unless the bridge has the account, Clouddriver's own loader then loads it. */
-  void removePending(String name) {
+  public void removePending(String name) {
     synchronized (lock) {
       if (!pending.remove(name)) {
         return;
@@ -298,7 +303,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   }
 
   /** Waits until the capture is no longer {@code previous} or the timeout expires. Returns the current capture. */
-  Capture awaitCaptureChange(Capture previous, Duration timeout) {
+  public Capture awaitCaptureChange(Capture previous, Duration timeout) {
     synchronized (lock) {
       long deadline = System.nanoTime() + timeout.toNanos();
       while (capture == previous && !stopped && waitUntil(deadline)) {
@@ -354,11 +359,11 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   }
 
   private void exchangeStatus() throws IOException {
-    Map<String, Object> report = new TreeMap<>(statusRequest.get());
-    report.put("clouddriver", replicaName());
+    StatusRequest request = statusRequest.get();
+    request.message.put("clouddriver", replicaName());
     JsonNode current;
     try {
-      current = bridge.call("GetStatus", statusHeaders.get(), report, STATUS_TIMEOUT);
+      current = bridge.call("GetStatus", request.headers, request.message, STATUS_TIMEOUT);
     } catch (IOException e) {
       // The stream has just responded, so a slow status must not count as a hung bridge.
       throw new IOException(e.getMessage());

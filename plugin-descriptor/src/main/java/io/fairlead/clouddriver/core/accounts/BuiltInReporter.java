@@ -19,7 +19,8 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /**
  * Reports the built-in accounts and the owners of their names to the bridge, and the tentative accounts that
- * Clouddriver has loaded. Its own thread reads no account source, so a slow source cannot make the replica look stopped.
+ * Clouddriver has loaded. One thread scans the account sources. Another renews the report, so that a slow source cannot
+ * make the replica look stopped.
  */
 final class BuiltInReporter implements SmartInitializingSingleton, DisposableBean, Runnable {
   /** The protocol's {@code BuiltInAccount.Owner}. */
@@ -29,6 +30,7 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
   /** The bridge discards a report after three intervals. */
   private static final Duration REPORT_INTERVAL = Duration.ofMinutes(1);
   private static final Duration RENEWAL_INTERVAL = Duration.ofSeconds(2);
+  private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
   private static final Duration REPORT_TIMEOUT = Duration.ofSeconds(20);
   /** The bridge looks up each name, so a long list is split over several reports. */
   private static final int MAX_LOADED_NAMES = 1000;
@@ -38,6 +40,7 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
   private final Function<String, Owner> owners;
   private final Supplier<? extends Collection<?>> otherSources, otherProviders;
   private final Thread thread = new Thread(this, "fairlead-owners");
+  private final Thread scanner = new Thread(this::pollUntilStopped, "fairlead-built-in");
   private volatile boolean stopped;
   private long scannedAt = System.nanoTime() - REPORT_INTERVAL.toNanos();
   private String lastProblem = "";
@@ -137,6 +140,16 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
   public void afterSingletonsInstantiated() {
     thread.setDaemon(true);
     thread.start();
+    scanner.setDaemon(true);
+    scanner.start();
+  }
+
+  private void pollUntilStopped() {
+    Capture capture = accounts.capture();
+    while (!stopped) {
+      poll();
+      capture = accounts.awaitCaptureChange(capture, POLL_INTERVAL);
+    }
   }
 
   @Override
@@ -157,6 +170,7 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
   public void destroy() {
     stopped = true;
     thread.interrupt();
+    scanner.interrupt();
   }
 
   private List<String> findLoaded() {

@@ -11,16 +11,16 @@ import java.util.stream.Collectors;
 import java.util.stream.StreamSupport;
 
 /** The protocol's {@code Capture}: which of Clouddriver's own accounts the bridge takes over. */
-final class Capture {
+public final class Capture {
   static final Capture EMPTY = new Capture(BridgeClient.JSON.createObjectNode());
 
   final JsonNode json;
   private final Pattern stored, configured, except;
   private final Set<String> claimed = new HashSet<>();
   /** Stored accounts whose credentials must be reported. */
-  final Set<String> referring = new TreeSet<>();
+  public final Set<String> referring = new TreeSet<>();
   /** The ID of a requested report, which must be sent immediately and echo this value; 0 if there is none. */
-  final long survey;
+  public final long survey;
 
   Capture(JsonNode json) {
     this.json = json;
@@ -40,16 +40,16 @@ final class Capture {
   }
 
   /** Reports whether the bridge must be notified of changes to this stored account. */
-  boolean matchesStored(String name) {
+  public boolean matchesStored(String name) {
     return stored.matcher(name).matches() && !except.matcher(name).matches();
   }
 
-  boolean matchesConfigured(String name) {
+  public boolean matchesConfigured(String name) {
     return configured.matcher(name).matches() && !except.matcher(name).matches();
   }
 
   /** Reports whether the bridge wants account reports. */
-  boolean wantsReport() {
+  public boolean wantsReport() {
     return json.path("configured").size() > 0 || !referring.isEmpty();
   }
 
@@ -60,7 +60,7 @@ final class Capture {
   }
 
   /** Reports whether this built-in account is reserved for agents, even if the bridge does not list it yet. */
-  boolean isClaimed(String name) {
+  public boolean isClaimed(String name) {
     return claimed.contains(name);
   }
 }

@@ -15,14 +15,12 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import org.springframework.beans.BeanUtils;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
-import org.springframework.util.ReflectionUtils;
 
 /** Reads Clouddriver's Kubernetes accounts, and finds the beans that parse and load them. */
-final class ClouddriverAccounts {
+public final class ClouddriverAccounts {
   private final BeanFactory beans;
   private final Class<?> managedAccount;
   private final Class<?> credentials;
@@ -53,7 +51,7 @@ final class ClouddriverAccounts {
   }
 
   /** Returns the accounts of Clouddriver's configuration and of all sources except account storage and the plugin. */
-  List<CredentialsDefinition> otherAccounts() {
+  public List<CredentialsDefinition> otherAccounts() {
     List<CredentialsDefinition> all = new ArrayList<>();
     configuredAccounts().forEach(a -> all.add((CredentialsDefinition) a));
     beans.<CredentialsDefinitionSource<CredentialsDefinition>>getBeanProvider(accountSourceType()).stream()
@@ -69,7 +67,7 @@ final class ClouddriverAccounts {
   }
 
   /** Reports whether a bean is the repository of stored accounts. */
-  static boolean isRepository(Object bean) {
+  public static boolean isRepository(Object bean) {
     return ClassUtils.getAllInterfacesAsSet(bean).stream().anyMatch(i -> i.getName().equals(Clouddriver.REPOSITORY));
   }
 
@@ -87,18 +85,6 @@ final class ClouddriverAccounts {
       throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
     } catch (ReflectiveOperationException e) {
       throw new IllegalStateException("this Clouddriver's account repository has no getByName method", e);
-    }
-  }
-
-  /** Returns the local path of a file in an account definition. Clouddriver downloads config server files. */
-  String localPath(String file) {
-    try {
-      Class<?> type = Class.forName(Clouddriver.CONFIG_FILE_SERVICE, false, managedAccount.getClassLoader());
-      return (String) type.getMethod("getLocalPath", String.class).invoke(beans.getBean(type), file);
-    } catch (InvocationTargetException e) {
-      throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
-    } catch (ReflectiveOperationException e) {
-      throw new IllegalStateException("this Clouddriver has no " + Clouddriver.CONFIG_FILE_SERVICE, e);
     }
   }
 
@@ -125,37 +111,9 @@ final class ClouddriverAccounts {
     return Clouddriver.usesAgent(account) ? BuiltInReporter.Owner.OWNER_AGENT : BuiltInReporter.Owner.OWNER_BUILT_IN;
   }
 
-  private Credentials findLoaded(String name) {
+  /** Returns the loaded Kubernetes credentials with a name, or null. */
+  public Credentials findLoaded(String name) {
     return serves(name) ? loader().getCredentialsRepository().getOne(name) : null;
-  }
-
-  /** Returns the executable and the flags with which Clouddriver starts each command of a built-in account. */
-  @SuppressWarnings("unchecked")
-  List<String> kubectlPrefix(CredentialsDefinition definition) {
-    Credentials account = findLoaded(definition.getName());
-    if (account == null || Clouddriver.usesAgent(account)) {
-      account = createParser().parse(copyForThread(definition));
-    }
-    Object kubernetes = Reflection.callGetter(account, "getCredentials");
-    Object executor = Reflection.readField(kubernetes, "jobExecutor");
-    Method prefix = ReflectionUtils.findMethod(executor.getClass(), "kubectlAuthPrefix", (Class<?>[]) null);
-    if (prefix == null) {
-      throw new Reflection.MissingMethodException(executor.getClass().getName() + ".kubectlAuthPrefix");
-    }
-    ReflectionUtils.makeAccessible(prefix);
-    return (List<String>) ReflectionUtils.invokeMethod(prefix, executor, kubernetes);
-  }
-
-  /**
-   * Returns a copy that is safe to parse. Parsing modifies rawResourcesEndpointConfig, and rewrites a kubeconfig file
-   * that is named after the account, which another command could be reading.
-   */
-  private CredentialsDefinition copyForThread(CredentialsDefinition definition) {
-    Object copy = BeanUtils.instantiateClass(managedAccount);
-    BeanUtils.copyProperties(definition, copy, "rawResourcesEndpointConfig");
-    String name = "fairlead-inspection-" + ProcessHandle.current().pid() + "-" + Thread.currentThread().getId();
-    ReflectionUtils.invokeMethod(ClassUtils.getMethod(managedAccount, "setName", String.class), copy, name);
-    return (CredentialsDefinition) copy;
   }
 
   /**
@@ -189,7 +147,8 @@ final class ClouddriverAccounts {
     }
   }
 
-  private CredentialsParser<CredentialsDefinition, Credentials> createParser() {
+  /** Returns a parser that throws for an invalid account, or null if the Kubernetes provider is disabled. */
+  public CredentialsParser<CredentialsDefinition, Credentials> createParser() {
     Constructor<?> constructor = Arrays.stream(credentials.getConstructors())
         .filter(c -> c.getParameterCount() == 2 && c.getParameterTypes()[0] == managedAccount).findFirst()
         .orElseThrow(() -> new IllegalStateException("Fairlead: this Clouddriver has no supported constructor for "

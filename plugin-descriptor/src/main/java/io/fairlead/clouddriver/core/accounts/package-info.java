@@ -1,6 +1,6 @@
 /**
- * Adds the bridge's accounts to Clouddriver, and reports Clouddriver's own accounts to the bridge. {@link
- * io.fairlead.clouddriver.core.accounts.AccountHooks} is the entry point.
+ * Adds the bridge's accounts to Clouddriver, and reports Clouddriver's own accounts to the bridge.
+ * {@code AccountHooks} is the entry point.
  *
  * <p>Invariants:
  * <ul>
@@ -9,7 +9,7 @@
  *   <li>Clouddriver loads a built-in Kubernetes account only if that account is known not to have moved to an agent.
  *   <li>A tentative account of the bridge never replaces a built-in account.
  *   <li>Agent accounts and groups have credentials that reach no cluster.
- *   <li>The credentials of built-in accounts go only to the bridge, and only for the accounts that it requests.
+ *   <li>The reports of built-in accounts contain no credentials.
  * </ul>
  */
 package io.fairlead.clouddriver.core.accounts;

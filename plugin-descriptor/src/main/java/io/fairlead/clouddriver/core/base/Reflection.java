@@ -43,6 +43,13 @@ public final class Reflection {
     return ReflectionUtils.invokeMethod(method, target);
   }
 
+  /** Returns a field that the class itself declares, and makes it accessible. */
+  public static Field openField(Class<?> type, String name) throws NoSuchFieldException {
+    Field field = type.getDeclaredField(name);
+    field.setAccessible(true);
+    return field;
+  }
+
   public static Object readField(Object target, String name) {
     Field field = ReflectionUtils.findField(target.getClass(), name);
     if (field == null) {

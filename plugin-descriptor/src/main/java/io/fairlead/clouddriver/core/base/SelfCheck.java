@@ -45,11 +45,6 @@ public final class SelfCheck {
   private volatile String error;
   private volatile boolean commandsVerified;
   private volatile String cache = "";
-  /** This is null until Clouddriver has created an SQL context. */
-  private volatile Boolean mysqlOnlySyntax;
-  /** This is null until the plugin has tried to reach Orca. */
-  private volatile String orcaError;
-  private volatile Map<String, String> readPath = Map.of();
 
   /** Reports whether a command belongs to the check, and records that it has reached the executor. */
   public static boolean intercept(List<String> command) {
@@ -115,21 +110,6 @@ public final class SelfCheck {
     this.cache = cache;
   }
 
-  /** Records the syntax of an SQL context. Clouddriver has two contexts if the dialects of its pools differ. */
-  public void addSqlContext(boolean isMysqlOnly) {
-    mysqlOnlySyntax = isMysqlOnly || Boolean.TRUE.equals(mysqlOnlySyntax);
-  }
-
-  /** Records why the plugin cannot query Orca, or an empty string if it can. */
-  public void setOrcaError(String orcaError) {
-    this.orcaError = orcaError;
-  }
-
-  /** Records the protocol's {@code ReadPath}, without its prefix, and why fast reads are inactive. */
-  public void setReadPath(String path, String reason) {
-    readPath = Map.of("readPath", "READ_PATH_" + path, "readPathError", reason);
-  }
-
   public boolean usesSqlCache() {
     return cache.equals(SQL_CACHE);
   }
@@ -143,19 +123,12 @@ public final class SelfCheck {
     return List.copyOf(warnings);
   }
 
-  /** Returns the protocol's {@code GetStatusRequest}. */
-  public Map<String, ?> toMessage(boolean fiatEnabled) {
+  /** Returns the core's fields of the protocol's {@code SelfCheck}. */
+  public Map<String, ?> toMessage() {
     Map<String, Object> result = new HashMap<>(
         Map.of("commandsVerified", commandsVerified, "error", Objects.toString(error, ""), "warnings", warnings(),
-            "cache", cache, "fiatEnabled", fiatEnabled, "process", process, "settingErrors", settingErrors));
+            "cache", cache, "process", process, "settingErrors", settingErrors));
     sections.forEach(section -> result.putAll(section.get()));
-    result.putAll(readPath);
-    if (mysqlOnlySyntax != null) {
-      result.put("mysqlOnlySyntax", mysqlOnlySyntax);
-    }
-    if (orcaError != null) {
-      result.put("orcaError", orcaError);
-    }
-    return Map.of("selfCheck", result);
+    return result;
   }
 }

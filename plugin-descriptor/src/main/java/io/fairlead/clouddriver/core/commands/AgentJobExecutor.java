@@ -13,10 +13,6 @@ import io.fairlead.clouddriver.core.base.SelfCheck;
 import io.fairlead.clouddriver.core.base.UnusableKubeconfig;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
-import io.fairlead.clouddriver.optional.health.HealthCheck;
-import io.fairlead.clouddriver.optional.rollout.DeployHints;
-import io.fairlead.clouddriver.optional.rollout.OperationRun;
-import io.fairlead.clouddriver.optional.shared.UserAccess;
 import java.io.BufferedReader;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
@@ -35,6 +31,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -73,21 +70,31 @@ public final class AgentJobExecutor implements JobExecutor {
   private final Duration idleTimeout;
   private final BridgeRetry taskRetry;
   private final NamespaceLists namespaces;
-  public final UserAccess userAccess;
-  public final DeployHints deployHints = new DeployHints();
+  private final Predicate<String> isReadOnlyGroup;
+  private final RequestExtension extension;
+
+  /** Adds fields to the protocol's {@code ExecuteRequest} for each command. */
+  public interface RequestExtension {
+    void addTo(String account, boolean isReadOnly, Map<String, Object> request);
+  }
 
   /**
    * {@code idleTimeout} limits the time between frames. The bridge sends an empty frame immediately, and then
    * heartbeats while a command runs.
    */
   public AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout) {
-    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT, new UserAccess(account -> false));
+    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT, account -> false,
+        (account, isReadOnly, request) -> {});
   }
 
-  /** {@code taskRetry} determines how long the commands of a task wait for an unavailable bridge. */
+  /**
+   * {@code taskRetry} determines how long the commands of a task wait for an unavailable bridge. {@code
+   * isReadOnlyGroup} matches the groups that no command may change.
+   */
   public AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout,
-      BridgeRetry taskRetry, UserAccess userAccess) {
-    this.userAccess = userAccess;
+      BridgeRetry taskRetry, Predicate<String> isReadOnlyGroup, RequestExtension extension) {
+    this.isReadOnlyGroup = isReadOnlyGroup;
+    this.extension = extension;
     this.taskRetry = taskRetry;
     this.delegate = delegate;
     this.bridge = bridge;
@@ -159,9 +166,12 @@ public final class AgentJobExecutor implements JobExecutor {
     List<String> command = request.getTokenizedCommand();
     String account = command.get(0).substring(Clouddriver.AGENT_SCHEME.length());
     List<String> arguments = UnusableKubeconfig.removeFlags(command.subList(1, command.size()));
-    OperationRun planned = OperationRun.currentFor(account);
-    if (planned != null) {
-      return runInOperation(planned, arguments, request, consumer);
+    CommandScope scope = CommandScope.current();
+    if (scope.handles(account)) {
+      return runInScope(scope, arguments, request, consumer);
+    }
+    if (!isReadOnly(arguments) && isReadOnlyGroup.test(account)) {
+      return toJobResult(rejectGroupWrite(account), consumer);
     }
     // A namespace list must not look up the user, because Fiat's own request for the accounts waits for it. A poll
     // caches the namespaces, so it needs more than their names.
@@ -171,17 +181,20 @@ public final class AgentJobExecutor implements JobExecutor {
     return runOnBridge(account, arguments, request, consumer);
   }
 
+  private static CommandResult rejectGroupWrite(String group) {
+    return new CommandResult("", "error: group \"" + group + "\" cannot be changed, because the plugin's part for "
+        + "rollouts is missing or has failed (see \"fairlead doctor\"); run the stage on each member's account; "
+        + "nothing was changed\n", false);
+  }
+
   private <T> JobResult<T> runOnBridge(String account, List<String> arguments, JobRequest request,
       ReaderConsumer<T> consumer) {
     boolean readOnly = isReadOnly(arguments);
     // Only the commands of a task wait for the bridge. Other commands block Deck, Orca's workers or startup.
     boolean waits = TaskRepository.threadLocalTask.get() != null;
     Command command = new Command(waits ? taskRetry : BridgeRetry.NONE);
-    HealthCheck check = HealthCheck.claim(account, arguments);
-    T output = command.run(account, readOnly, () -> buildRequest(account, arguments, request, check), consumer);
-    if (check != null) {
-      check.recordExit(command.exit);
-    }
+    T output = command.run(account, readOnly, () -> buildRequest(account, arguments, request), consumer);
+    CommandScope.current().recordExit(account, arguments, command.exit);
     boolean success = command.succeeded();
     if (output == null) {
       output = emptyOutput(consumer);
@@ -210,13 +223,13 @@ public final class AgentJobExecutor implements JobExecutor {
   }
 
   /**
-   * Handles a command of a group operation. The result is never killed, because Clouddriver would then retry the
-   * command for each member.
+   * Passes a command to the thread's scope. The result is never killed, because Clouddriver would then retry the
+   * command for each member of a group.
    */
-  private static <T> JobResult<T> runInOperation(OperationRun run, List<String> arguments, JobRequest request,
+  private static <T> JobResult<T> runInScope(CommandScope scope, List<String> arguments, JobRequest request,
       ReaderConsumer<T> consumer) {
     try {
-      return toJobResult(run.handleCommand(arguments, readStdin(request)), consumer);
+      return toJobResult(scope.handleCommand(arguments, readStdin(request)), consumer);
     } catch (IOException e) {
       throw new JobExecutionException("Error reading input of job", e);
     }
@@ -234,13 +247,11 @@ public final class AgentJobExecutor implements JobExecutor {
     }
   }
 
-  /** Runs a read with the protocol's {@code Planning} and {@code UserAccess}. */
-  public CommandResult runPlanningRead(String group, List<String> arguments, Map<String, String> planning,
-      Map<String, Object> access) {
-    Map<String, Object> message = buildRequest(group, arguments);
-    message.put("planning", planning);
-    message.put("access", access);
-    return runRead(group, message); // GroupOperation retries its reads.
+  /** Runs a read once, with additional fields of the protocol's {@code ExecuteRequest}. It ignores any scope. */
+  public CommandResult runRead(String account, List<String> arguments, Map<String, ?> fields) {
+    Map<String, Object> message = buildRequest(account, arguments);
+    message.putAll(fields);
+    return runRead(account, message);
   }
 
   private CommandResult runRead(String account, Map<String, Object> message) {
@@ -266,18 +277,13 @@ public final class AgentJobExecutor implements JobExecutor {
     return stdin;
   }
 
-  private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request,
-      HealthCheck check) throws IOException {
+  private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request)
+      throws IOException {
     Map<String, Object> message = buildRequest(account, arguments);
-    Map<String, Object> access = userAccess.lookUp(account);
-    message.put("access", isReadOnly(arguments) ? UserAccess.forRead(access) : access);
-    if (check != null) {
-      message.put("healthCheck", check.toMessage());
-    }
-    Map<String, Object> hint = TaskRepository.threadLocalTask.get() == null ? null : deployHints.take(account);
-    if (hint != null) {
-      message.put("deployHint", hint);
-    }
+    // An empty UserAccess grants nothing, but the bridge checks no permission for a request without one.
+    message.put("access", Map.of());
+    extension.addTo(account, isReadOnly(arguments), message);
+    CommandScope.current().addToRequest(account, arguments, message);
     if (RequestContext.isFromDeck()) {
       message.put("fromDeck", true);
     }

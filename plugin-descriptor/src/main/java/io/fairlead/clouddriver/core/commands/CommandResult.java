@@ -1,6 +1,6 @@
 package io.fairlead.clouddriver.core.commands;
 
-/** The complete result of one kubectl command in a group operation. */
+/** The complete result of one kubectl command. */
 public final class CommandResult {
   public final String output, error;
   public final boolean success;

@@ -1,11 +1,11 @@
 /**
  * Adds listeners to Clouddriver's jOOQ contexts, so that other packages can detect a failed query and limit its time.
- * It also sorts the history of tasks on PostgreSQL, and has the rules for queries of the bridges' tables.
+ * It also has the rules for queries of the bridges' tables. It is in the core because the account list must not take a
+ * failed query for an empty result.
  *
  * <p>Invariants:
  * <ul>
- *   <li>Only a query within a {@link io.fairlead.clouddriver.core.queries.QueryScope} gets a timeout, or has its failure
- *       recorded.
+ *   <li>Only a query within a {@code QueryScope} gets a timeout, or has its failure recorded.
  *   <li>A network timeout that the user has configured takes precedence.
  *   <li>A connection returns to the pool with its original timeout.
  *   <li>A missing table is an empty table, because Clouddriver creates each table for its first row.

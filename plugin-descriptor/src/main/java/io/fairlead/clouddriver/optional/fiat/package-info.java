@@ -1,5 +1,5 @@
 /**
- * Probes Fiat, and runs the role syncs of bridges that cannot reach Fiat.
+ * Looks up users for the bridge, probes Fiat, and runs the role syncs of bridges that cannot reach Fiat.
  *
  * <p>Invariants:
  * <ul>

@@ -2,6 +2,7 @@ package io.fairlead.clouddriver.optional.health;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.MissingNode;
+import io.fairlead.clouddriver.core.commands.CommandScope;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -11,9 +12,7 @@ import java.util.function.LongSupplier;
  * Attaches the protocol's {@code HealthCheck} to the command with which Clouddriver reads one resource, and receives
  * the result. {@link AgentJobExecutor} finds the check through the thread that runs the read.
  */
-public final class HealthCheck {
-  private static final ThreadLocal<HealthCheck> CURRENT = new ThreadLocal<>();
-
+final class HealthCheck extends CommandScope {
   private final String account;
   private final LongSupplier holdMillis;
   /** The arguments of the checked command, or null if the read has not run such a command. */
@@ -28,41 +27,40 @@ public final class HealthCheck {
 
   /** Runs one of Clouddriver's reads with this check. */
   public Object run(Callable<?> read) throws Exception {
-    CURRENT.set(this);
+    enter();
     try {
       return read.call();
     } finally {
-      CURRENT.remove();
+      exit();
     }
   }
 
-  /**
-   * Returns this thread's check if it applies to the command, or null. A check applies to the first command that gets
-   * one resource by name, and to Clouddriver's retries of that command.
-   */
-  public static HealthCheck claim(String account, List<String> arguments) {
-    HealthCheck check = CURRENT.get();
-    if (check == null || !check.account.equals(account)) {
-      return null;
+  /** A check applies to the first command that gets one resource by name, and to Clouddriver's retries of it. */
+  @Override
+  protected void addToRequest(String commandAccount, List<String> arguments, Map<String, Object> request) {
+    boolean isCandidate = account.equals(commandAccount) && isGetByName(arguments);
+    if (command == null && isCandidate) {
+      command = List.copyOf(arguments);
     }
-    if (check.command == null && isGetByName(arguments)) {
-      check.command = List.copyOf(arguments);
+    if (appliesTo(commandAccount, arguments)) {
+      request.put("healthCheck", Map.of("holdMs", holdMillis.getAsLong()));
     }
-    return arguments.equals(check.command) ? check : null;
+  }
+
+  @Override
+  protected void recordExit(String commandAccount, List<String> arguments, JsonNode exit) {
+    if (appliesTo(commandAccount, arguments)) {
+      health = exit.path("health");
+    }
+  }
+
+  private boolean appliesTo(String commandAccount, List<String> arguments) {
+    return account.equals(commandAccount) && arguments.equals(command);
   }
 
   private static boolean isGetByName(List<String> arguments) {
     int n = arguments.size();
     return n >= 3 && "get".equals(arguments.get(n - 3)) && !arguments.get(n - 1).startsWith("-");
-  }
-
-  /** Returns the protocol's {@code HealthCheck}. */
-  public Map<String, Long> toMessage() {
-    return Map.of("holdMs", holdMillis.getAsLong());
-  }
-
-  public void recordExit(JsonNode exit) {
-    health = exit.path("health");
   }
 
   /** Returns the protocol's {@code Health}, or a missing node if the bridge has nothing to add. */
@@ -71,11 +69,11 @@ public final class HealthCheck {
   }
 
   /** Reports whether the read ran a command that gets one resource. */
-  public boolean isClaimed() {
+  public boolean hasCommand() {
     return command != null;
   }
 
-  /** Returns the kind and name of the resource, such as "deployment web". The check must have been claimed. */
+  /** Returns the kind and name of the resource, such as "deployment web". The check must have a command. */
   public String resourceName() {
     return String.join(" ", command.subList(command.size() - 2, command.size()));
   }

@@ -148,10 +148,10 @@ public final class StatusInterceptor {
   /** Applies a check's result, and reports whether the resource is pending. */
   private boolean apply(Updater updater, Object result, HealthCheck check, String executionId) {
     HealthResult health = new HealthResult(check.health());
-    if (check.isClaimed()) {
+    if (check.hasCommand()) {
       limiter.recordFailureTime(executionId, check.resourceKey(), health.failsIn);
     }
-    if (result == null || !check.isClaimed()) {
+    if (result == null || !check.hasCommand()) {
       return false; // The resource does not exist, or the read is a list.
     }
     try {

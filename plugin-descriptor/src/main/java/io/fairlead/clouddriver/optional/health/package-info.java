@@ -1,6 +1,6 @@
 /**
  * Adds the bridge's health results to the status of manifests and Jobs, and holds Orca's reads of pending ones. The
- * package {@code checks} has the plugin's entry in /health.
+ * package {@code core.base} has the plugin's entry in /health.
  *
  * <p>Invariants:
  * <ul>

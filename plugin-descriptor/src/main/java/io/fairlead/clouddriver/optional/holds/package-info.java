@@ -1,6 +1,6 @@
 /**
- * Limits the holds of Orca's polls. The packages {@code health} and {@code rollout} share one limiter, because their
- * holds occupy the same workers of Orca.
+ * Enables the holds of Orca's polls. The parts {@code health} and {@code rollout} share one {@code HoldLimiter},
+ * because their holds occupy the same workers of Orca. Without this part, they use a limiter that grants no hold.
  *
  * <p>Invariants:
  * <ul>

@@ -2,7 +2,7 @@ package io.fairlead.clouddriver.optional.inspections;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
-import io.fairlead.clouddriver.core.accounts.AccountStorageProxy;
+import io.fairlead.clouddriver.core.accounts.StoredAccounts;
 import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.optional.shared.InClusterConfig;
@@ -22,7 +22,7 @@ import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /** Runs the bridge's read-only kubectl commands with the executables and credentials of built-in accounts. */
-public final class Inspections implements SmartInitializingSingleton, DisposableBean, Runnable {
+final class Inspections implements SmartInitializingSingleton, DisposableBean, Runnable {
   private static final Logger log = LoggerFactory.getLogger(Inspections.class);
   private static final int WORKERS = 4;
   private static final Duration RETRY_DELAY = Duration.ofSeconds(1);
@@ -37,7 +37,7 @@ public final class Inspections implements SmartInitializingSingleton, Disposable
   private final List<Thread> workers = new ArrayList<>();
   private volatile boolean stopped;
 
-  public Inspections(BridgeClient bridge, BooleanSupplier isConnected, Function<String, CredentialsDefinition> definitions,
+  Inspections(BridgeClient bridge, BooleanSupplier isConnected, Function<String, CredentialsDefinition> definitions,
       Function<CredentialsDefinition, List<String>> kubectlPrefix, InClusterConfig inCluster,
       boolean appliesAppLabels) {
     this.bridge = bridge;
@@ -113,7 +113,7 @@ public final class Inspections implements SmartInitializingSingleton, Disposable
     if (definition == null) {
       throw new IOException("Clouddriver has no built-in Kubernetes account with this name");
     }
-    if (AccountStorageProxy.isSealed(definition)) {
+    if (StoredAccounts.isSealed(definition)) {
       throw new IOException("its kubeconfig is sealed; run \"fairlead account unseal " + name + "\"");
     }
 

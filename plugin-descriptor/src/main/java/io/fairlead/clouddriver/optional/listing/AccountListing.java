@@ -1,7 +1,7 @@
 package io.fairlead.clouddriver.optional.listing;
 
 import com.github.benmanes.caffeine.cache.Caffeine;
-import io.fairlead.clouddriver.core.accounts.AccountKinds;
+import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.Subclasses;
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
@@ -14,7 +14,7 @@ import org.slf4j.LoggerFactory;
 import org.springframework.util.ReflectionUtils;
 
 /** Reduces what each agent account adds to the cost of GET /credentials, which Gate and Fiat poll. */
-public final class AccountListing {
+final class AccountListing {
   private static final Logger log = LoggerFactory.getLogger(AccountListing.class);
   /** This is Clouddriver's own interval. */
   private static final Duration NAMESPACE_REFRESH_INTERVAL = Duration.ofSeconds(30);
@@ -34,12 +34,12 @@ public final class AccountListing {
   private volatile Object sharedKindMap;
   private volatile boolean isSupported = true;
 
-  public AccountListing() {
+  AccountListing() {
     refreshes.allowCoreThreadTimeOut(true);
   }
 
   /** Modifies new KubernetesCredentials. The credentials work without that, so a failure is only logged. */
-  public void optimize(Object credentials) {
+  void optimize(Object credentials) {
     if (!isSupported) {
       return;
     }
@@ -54,7 +54,7 @@ public final class AccountListing {
 
   /** Clouddriver converts the same immutable map to strings for each account, and then copies the result. */
   private void shareKindMap(Object credentials) throws ReflectiveOperationException {
-    Field field = AccountKinds.findField(credentials.getClass(), KIND_MAP_FIELD);
+    Field field = Reflection.openField(credentials.getClass(), KIND_MAP_FIELD);
     if (sharedKindMap == null) {
       Object kindMap = field.get(credentials);
       Object names = kindMap.getClass().getMethod(KIND_NAMES_METHOD).invoke(kindMap);
@@ -71,7 +71,7 @@ public final class AccountListing {
         .refreshAfterWrite(NAMESPACE_REFRESH_INTERVAL.toSeconds(), TimeUnit.SECONDS)
         .build(key -> ReflectionUtils.invokeMethod(listNamespaces, credentials));
 
-    Object memoizer = AccountKinds.findField(credentials.getClass(), "liveNamespaceSupplier").get(credentials);
-    AccountKinds.findField(memoizer.getClass(), "cache").set(memoizer, cache);
+    Object memoizer = Reflection.openField(credentials.getClass(), "liveNamespaceSupplier").get(credentials);
+    Reflection.openField(memoizer.getClass(), "cache").set(memoizer, cache);
   }
 }

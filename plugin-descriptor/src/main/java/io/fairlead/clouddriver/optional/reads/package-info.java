@@ -1,11 +1,10 @@
 /**
  * Fast reads: runs Clouddriver's own Kubernetes view providers, but only on the rows that have changed.
- * {@link io.fairlead.clouddriver.optional.reads.ReadHooks} is the entry point.
  *
  * <p>Invariants:
  * <ul>
  *   <li>Clouddriver builds every model, and its controllers authorize every response. Nothing here knows the user.
- *   <li>A request reuses a result only after it has read the same {@link io.fairlead.clouddriver.optional.reads.Revisions} from
+ *   <li>A request reuses a result only after it has read the same {@code Revisions} from
  *       the database, or the same hashes and links for all rows of that result. Revisions are read before their rows
  *       and in the same transaction, so a result is never older than the tables, even on a read replica.
  *   <li>Nothing is reused for an account whose writer updates no revisions, such as a built-in account.

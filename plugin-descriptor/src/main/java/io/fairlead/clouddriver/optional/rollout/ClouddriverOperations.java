@@ -1,6 +1,8 @@
 package io.fairlead.clouddriver.optional.rollout;
 
 import com.netflix.spinnaker.clouddriver.data.task.Task;
+import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
+import com.netflix.spinnaker.clouddriver.orchestration.events.OperationEvent;
 import com.netflix.spinnaker.credentials.Credentials;
 import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.base.Reflection;
@@ -79,6 +81,13 @@ final class ClouddriverOperations {
   /** Returns the "versioned" setting of a deploy operation, or null if it has none. */
   static Object versionedSetting(Object operation) {
     return readProperty(descriptionOf(operation), "getVersioned");
+  }
+
+  /** Calls the method by name, because a release can narrow its return type. */
+  @SuppressWarnings("unchecked")
+  static Collection<OperationEvent> getEvents(AtomicOperation<?> operation) {
+    Method method = ClassUtils.getMethod(AtomicOperation.class, "getEvents");
+    return (Collection<OperationEvent>) ReflectionUtils.invokeMethod(method, operation);
   }
 
   /** Returns the accounts that the Kubernetes operations of a task have named in its log. */

@@ -15,13 +15,13 @@ import java.util.stream.Collectors;
  * Keeps the protocol's {@code DeployHint} of an operation until the operation's first command. The hint is found by
  * Orca's execution ID, because a wrapper would change the operation's name in the task log and in metrics.
  */
-public final class DeployHints {
+final class DeployHints {
   private static final int MAX_HINTS = 256, MAX_MANIFESTS = 256, MAX_VALUE_LENGTH = 253;
 
   private final Map<List<String>, Map<String, Object>> hints = Collections.synchronizedMap(new BoundedMap<>(MAX_HINTS));
 
   /** Adds the hint of the current request. {@code versioned} is null unless the stage sets it. */
-  public void add(String account, List<Map<?, ?>> manifests, Object versioned) {
+  void add(String account, List<Map<?, ?>> manifests, Object versioned) {
     if (RequestContext.executionId() == null) {
       return;
     }
@@ -35,7 +35,7 @@ public final class DeployHints {
   }
 
   /** Removes and returns the hint of the current task, or null. */
-  public Map<String, Object> take(String account) {
+  Map<String, Object> take(String account) {
     return hints.remove(key(account));
   }
 

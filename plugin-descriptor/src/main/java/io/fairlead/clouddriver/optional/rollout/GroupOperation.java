@@ -51,6 +51,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   private final String group;
   private final BridgeClient bridge;
   private final AgentJobExecutor executor;
+  private final UserAccess userAccess;
   private final ManifestValidation validation;
   private final Duration retryInterval;
   private final Map<String, Object> request = new HashMap<>();
@@ -78,8 +79,8 @@ final class GroupOperation implements AtomicOperation<Object> {
   private volatile CommandResult failedRead;
 
   GroupOperation(AtomicOperation<Object> delegate, Function<String, AtomicOperation<Object>> retarget, String group,
-      BridgeClient bridge, AgentJobExecutor executor, ManifestValidation validation, Duration retryInterval,
-      TaskLease lease, Checkpoint checkpoint, Stages stages) {
+      BridgeClient bridge, AgentJobExecutor executor, UserAccess userAccess, ManifestValidation validation,
+      Duration retryInterval, TaskLease lease, Checkpoint checkpoint, Stages stages) {
     this.retarget = retarget;
     this.dynamicTarget = DynamicTarget.of(checkpoint);
     this.stages = stages;
@@ -87,6 +88,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     this.group = group;
     this.bridge = bridge;
     this.executor = executor;
+    this.userAccess = userAccess;
     this.validation = validation;
     this.retryInterval = retryInterval;
     this.lease = lease;
@@ -267,8 +269,9 @@ final class GroupOperation implements AtomicOperation<Object> {
   private CommandResult read(String member, List<String> arguments) {
     long since = System.nanoTime();
     while (failedRead == null) {
-      CommandResult result = executor.runPlanningRead(group, arguments, Map.of("operation", name(), "member", member),
-          UserAccess.forRead(access));
+      Map<String, String> planning = Map.of("operation", name(), "member", member);
+      CommandResult result = executor.runRead(group, arguments,
+          Map.of("planning", planning, "access", UserAccess.forRead(access)));
       if (!result.noResponse) {
         return result;
       }
@@ -384,7 +387,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   private boolean refreshAccess() {
     Map<String, Object> previous = access;
     if (previous == null || System.nanoTime() - accessReadAt >= retryInterval.toNanos()) {
-      access = executor.userAccess.lookUp(group);
+      access = userAccess.lookUp(group);
       accessReadAt = System.nanoTime();
     }
     return !access.equals(previous);
@@ -408,7 +411,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   }
 
   private void logWait(String reason) {
-    String service = access.equals(UserAccess.UNKNOWN) && executor.userAccess.isFiatEnabled() ? "Fiat" : "the bridge";
+    String service = access.equals(UserAccess.UNKNOWN) && userAccess.isFiatEnabled() ? "Fiat" : "the bridge";
     log.warn("Fairlead: the rollout to group \"{}\" is waiting for {}: {}", group, service, reason);
     taskLog.add("group " + group + ": waiting for " + service + ": " + reason);
   }

@@ -8,7 +8,6 @@ import com.netflix.spinnaker.clouddriver.orchestration.events.OperationEvent;
 import io.fairlead.clouddriver.core.base.DisplayText;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
-import io.fairlead.clouddriver.optional.shared.CollectionCalls;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -141,7 +140,7 @@ final class ManifestValidation {
 
     @Override
     public Collection<OperationEvent> getEvents() {
-      return CollectionCalls.getEvents(delegate);
+      return ClouddriverOperations.getEvents(delegate);
     }
   }
 }

@@ -11,6 +11,7 @@ import io.fairlead.clouddriver.core.base.RequestContext;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
+import io.fairlead.clouddriver.optional.shared.UserAccess;
 import java.io.IOException;
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
@@ -45,7 +46,10 @@ final class OperationInterceptor {
   private static final Duration RETRY_INTERVAL = Duration.ofSeconds(1);
   private static final Logger log = LoggerFactory.getLogger(OperationInterceptor.class);
 
+  final DeployHints deployHints = new DeployHints();
+
   private final BridgeClient bridge;
+  private final UserAccess userAccess;
   private final Predicate<String> isAgentAccount, isGroup;
   private final TaskHolds holds;
   private final TaskLeases leases;
@@ -63,7 +67,9 @@ final class OperationInterceptor {
   private volatile boolean hasReceivedOperation;
 
   OperationInterceptor(BridgeClient bridge, Predicate<String> isAgentAccount, Predicate<String> isGroup,
-      Supplier<AgentJobExecutor> executor, TaskHolds holds, TaskLeases leases, OperationInputs inputs) {
+      Supplier<AgentJobExecutor> executor, UserAccess userAccess, TaskHolds holds, TaskLeases leases,
+      OperationInputs inputs) {
+    this.userAccess = userAccess;
     this.bridge = bridge;
     this.isAgentAccount = isAgentAccount;
     this.holds = holds;
@@ -170,14 +176,15 @@ final class OperationInterceptor {
     AtomicOperation<Object> operation = (AtomicOperation<Object>) original;
     List<Map<?, ?>> manifests = ClouddriverOperations.deployedManifests(operation);
     if (!isGroup.test(account)) {
-      if (!manifests.isEmpty() && executor.get() != null) {
-        executor.get().deployHints.add(account, manifests, ClouddriverOperations.versionedSetting(operation));
+      if (!manifests.isEmpty()) {
+        deployHints.add(account, manifests, ClouddriverOperations.versionedSetting(operation));
       }
       return new ManifestValidation(bridge, BridgeRetry.DEFAULT, account, manifests).before(operation);
     }
     BridgeRetry retry = new BridgeRetry(GroupOperation.START_TIMEOUT, RETRY_INTERVAL);
     return new GroupOperation(operation, name -> inputs.retarget(checkpoint, name), account, bridge, executor.get(),
-        new ManifestValidation(bridge, retry, account, manifests), RETRY_INTERVAL, lease, checkpoint, holds.stages);
+        userAccess, new ManifestValidation(bridge, retry, account, manifests), RETRY_INTERVAL, lease, checkpoint,
+        holds.stages);
   }
 
   private Task poll(TaskRepository tasks, String id) {

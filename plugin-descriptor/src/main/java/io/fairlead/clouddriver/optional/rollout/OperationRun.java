@@ -4,6 +4,7 @@ import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
 import io.fairlead.clouddriver.core.commands.CommandResult;
+import io.fairlead.clouddriver.core.commands.CommandScope;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Base64;
@@ -18,9 +19,7 @@ import java.util.function.Supplier;
  * supplied output or else its own input. During the run, {@link AgentJobExecutor} passes it the group's commands from
  * the same thread.
  */
-public final class OperationRun {
-  private static final ThreadLocal<OperationRun> CURRENT = new ThreadLocal<>();
-
+final class OperationRun extends CommandScope {
   private final String group;
   private final Function<List<String>, CommandResult> reader;
   private final List<CommandResult> outputs;
@@ -44,14 +43,22 @@ public final class OperationRun {
 
   /** Returns the run on this thread if it is for the account, or null. */
   public static OperationRun currentFor(String account) {
-    OperationRun run = CURRENT.get();
-    return run != null && run.group.equals(account) ? run : null;
+    if (!(current() instanceof OperationRun)) {
+      return null;
+    }
+    OperationRun run = (OperationRun) current();
+    return run.handles(account) ? run : null;
+  }
+
+  @Override
+  protected boolean handles(String account) {
+    return group.equals(account);
   }
 
   /** Runs the operation with a task that receives its log. */
   public OperationRun run(Supplier<Object> operation, Task task) {
     Task previous = TaskRepository.threadLocalTask.get();
-    CURRENT.set(this);
+    enter();
     TaskRepository.threadLocalTask.set(task);
     try {
       result = operation.get();
@@ -59,11 +66,12 @@ public final class OperationRun {
       failure = e;
     } finally {
       TaskRepository.threadLocalTask.set(previous);
-      CURRENT.remove();
+      exit();
     }
     return this;
   }
 
+  @Override
   public CommandResult handleCommand(List<String> arguments, byte[] stdin) {
     if (AgentJobExecutor.isReadOnly(arguments)) {
       CommandResult result = reader.apply(List.copyOf(arguments));

@@ -1,7 +1,6 @@
 /**
  * Intercepts the operations of agent accounts and groups, and the reads of their tasks. It validates annotations, plans
- * each operation on a group, and keeps its task running while the bridge rolls it out. {@link
- * io.fairlead.clouddriver.optional.rollout.RolloutHooks} is the entry point.
+ * each operation on a group, and keeps its task running while the bridge rolls it out.
  *
  * <p>Invariants:
  * <ul>

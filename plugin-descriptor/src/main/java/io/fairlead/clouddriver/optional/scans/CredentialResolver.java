@@ -25,7 +25,7 @@ import java.util.function.Function;
  *
  * <p>Requests call {@link #invalidate}, which never waits for a read. One background thread calls all other methods.
  */
-public final class CredentialResolver {
+final class CredentialResolver {
   /** Limits both the request rate to config servers and vaults and the time to detect a rotation. */
   private static final Duration CACHE_TTL = Duration.ofMinutes(1);
   /** Larger than any kubeconfig or certificate. */
@@ -46,19 +46,19 @@ public final class CredentialResolver {
    * {@code localPath} maps a file name in a definition to Clouddriver's local copy. {@code serviceAccount} is the
    * directory of this pod's token.
    */
-  public CredentialResolver(Function<String, String> localPath, Path serviceAccount, Function<String, String> environment) {
+  CredentialResolver(Function<String, String> localPath, Path serviceAccount, Function<String, String> environment) {
     this.localPath = localPath;
     this.serviceAccount = serviceAccount;
     this.inCluster = new InClusterConfig(serviceAccount, environment);
   }
 
   /** Reports whether a definition, as parsed by Clouddriver, references its credentials instead of containing them. */
-  public static boolean hasExternalCredentials(JsonNode definition) {
+  static boolean hasExternalCredentials(JsonNode definition) {
     return definition.path("serviceAccount").asBoolean() || !definition.path("kubeconfigFile").asText("").isEmpty();
   }
 
   /** Returns an account's credentials as the protocol's {@code Credentials}. */
-  public ObjectNode resolve(String name, Callable<JsonNode> definition) {
+  ObjectNode resolve(String name, Callable<JsonNode> definition) {
     CacheEntry entry = cache.computeIfAbsent(name, n -> new CacheEntry());
     if (entry.credentials == null || System.nanoTime() - entry.readAt >= CACHE_TTL.toNanos()) {
       entry.credentials = readCredentials(name, definition);
@@ -102,19 +102,19 @@ public final class CredentialResolver {
   }
 
   /** Adds files that the account's kubeconfig references to the next report. */
-  public void requestFiles(String name, Collection<String> paths) {
+  void requestFiles(String name, Collection<String> paths) {
     if (requestedFiles.computeIfAbsent(name, n -> new TreeSet<>()).addAll(paths)) {
       cache.remove(name);
     }
   }
 
   /** Drops the cached credentials of an account that has changed. */
-  public void invalidate(String name) {
+  void invalidate(String name) {
     cache.remove(name);
   }
 
   /** Drops the state of all accounts except the given ones. */
-  public void retain(Set<String> names) {
+  void retain(Set<String> names) {
     cache.keySet().retainAll(names);
     requestedFiles.keySet().retainAll(names);
   }

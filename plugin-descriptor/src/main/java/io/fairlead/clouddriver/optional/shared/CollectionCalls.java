@@ -3,8 +3,6 @@ package io.fairlead.clouddriver.optional.shared;
 import com.netflix.spinnaker.cats.cache.Cache;
 import com.netflix.spinnaker.cats.cache.CacheData;
 import com.netflix.spinnaker.cats.provider.ProviderCache;
-import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
-import com.netflix.spinnaker.clouddriver.orchestration.events.OperationEvent;
 import java.lang.reflect.Method;
 import java.util.Collection;
 import org.springframework.util.ClassUtils;
@@ -29,10 +27,6 @@ public final class CollectionCalls {
 
   public static Collection<CacheData> getAll(ProviderCache cache, String type) {
     return invoke(ClassUtils.getMethod(ProviderCache.class, "getAll", String.class), cache, type);
-  }
-
-  public static Collection<OperationEvent> getEvents(AtomicOperation<?> operation) {
-    return invoke(ClassUtils.getMethod(AtomicOperation.class, "getEvents"), operation);
   }
 
   @SuppressWarnings("unchecked")

@@ -118,6 +118,11 @@ public final class HoldLimiter {
     this.nanoTime = nanoTime;
   }
 
+  /** Returns a limiter that grants no hold. */
+  public static HoldLimiter disabled() {
+    return new HoldLimiter(new HoldSettings(false, Duration.ZERO, Duration.ZERO, 0), System::nanoTime);
+  }
+
   public boolean isEnabled() {
     return settings.enabled;
   }

@@ -1,7 +1,5 @@
 package io.fairlead.clouddriver.optional.shared;
 
-import io.fairlead.clouddriver.core.base.Clouddriver;
-import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.Settings;
 import java.time.Duration;
 import java.util.function.Consumer;
@@ -60,20 +58,5 @@ public final class HoldSettings {
     onError.accept(PREFIX + "timeout is \"" + value + "\" but must be a duration from " + MIN_TIMEOUT.toMillis()
         + "ms to " + MAX_TIMEOUT.toSeconds() + "s, with the unit ms or s; using " + DEFAULT_TIMEOUT.toSeconds() + "s");
     return DEFAULT_TIMEOUT;
-  }
-
-  /**
-   * Returns the shortest read timeout that Orca is likely to have. Orca shares the release's default, which is 20
-   * seconds up to Spinnaker 1.28, and may or may not share Clouddriver's setting.
-   */
-  public static Duration orcaReadTimeout(Environment env) {
-    try {
-      Object defaults = Class.forName(Clouddriver.HTTP_SETTINGS).getConstructor().newInstance();
-      long defaultMs = (Long) Reflection.call(defaults, "getReadTimeoutMs");
-      long configuredMs = env.getProperty("ok-http-client.read-timeout-ms", Long.class, 0L);
-      return Duration.ofMillis(configuredMs > 0 ? Math.min(configuredMs, defaultMs) : defaultMs);
-    } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
-      return Duration.ofSeconds(20);
-    }
   }
 }

@@ -12,6 +12,9 @@ import java.util.function.Function;
 
 /** The configuration that kubectl derives from Clouddriver's pod. */
 public final class InClusterConfig {
+  /** Where Kubernetes mounts a pod's service account. */
+  public static final Path SERVICE_ACCOUNT_DIR = Path.of("/var/run/secrets/kubernetes.io/serviceaccount");
+
   private final Path serviceAccount;
   private final Function<String, String> environment;
 

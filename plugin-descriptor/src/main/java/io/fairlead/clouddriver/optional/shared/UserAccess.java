@@ -37,6 +37,11 @@ public final class UserAccess {
     this.isGroup = isGroup;
   }
 
+  /** Returns an instance without a Fiat client, for which every user is unknown. */
+  public static UserAccess unknown() {
+    return new UserAccess(account -> false);
+  }
+
   /** Keeps the bean if it belongs to the Fiat client. A lookup in the bean factory could deadlock during startup. */
   public void observeBean(Object bean) {
     for (Class<?> type = bean.getClass(); type != null; type = type.getSuperclass()) {

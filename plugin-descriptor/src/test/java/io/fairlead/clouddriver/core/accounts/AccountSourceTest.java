@@ -11,6 +11,7 @@ import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import io.fairlead.clouddriver.core.base.Settings;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.FakeBridge;
+import io.fairlead.clouddriver.core.client.StatusRequest;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,7 +19,6 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-class AccountSourceTest {
+public class AccountSourceTest {
   /** A fake of Clouddriver's ManagedAccount, with the fields that these tests check. */
   public static class FakeAccount implements CredentialsDefinition {
     public String name;
@@ -82,7 +82,7 @@ class AccountSourceTest {
         .collect(Collectors.joining(" "));
   }
 
-  static void eventually(BooleanSupplier condition) throws InterruptedException {
+  public static void eventually(BooleanSupplier condition) throws InterruptedException {
     long deadline = System.nanoTime() + Duration.ofSeconds(15).toNanos();
     while (!condition.getAsBoolean()) {
       assertTrue(System.nanoTime() < deadline, "never");
@@ -270,7 +270,7 @@ class AccountSourceTest {
     Settings settings = bridge.settings(Duration.ofSeconds(10));
     AtomicBoolean hasFailed = new AtomicBoolean();
     BridgeClient client = new BridgeClient(settings);
-    AccountWatcher accounts = new AccountWatcher(client, settings, true, Map::of, Map::of, status -> {
+    AccountWatcher accounts = new AccountWatcher(client, settings, true, StatusRequest::new, status -> {
       if (!hasFailed.getAndSet(true)) {
         throw new OutOfMemoryError();
       }

@@ -25,17 +25,7 @@ class SelfCheckTest {
   }
 
   JsonNode message() {
-    return BridgeClient.JSON.valueToTree(check.toMessage(false)).path("selfCheck");
-  }
-
-  @Test
-  void reportsMysqlOnlySyntaxIfAnySqlContextHasIt() {
-    assertFalse(message().has("mysqlOnlySyntax"));
-    check.addSqlContext(false);
-    assertEquals("false", message().path("mysqlOnlySyntax").asText());
-    check.addSqlContext(true);
-    check.addSqlContext(false);
-    assertTrue(message().path("mysqlOnlySyntax").asBoolean());
+    return BridgeClient.JSON.valueToTree(check.toMessage());
   }
 
   @Test

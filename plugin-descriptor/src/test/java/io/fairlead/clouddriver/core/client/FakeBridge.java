@@ -61,6 +61,7 @@ public final class FakeBridge implements AutoCloseable {
   public volatile String errorBody = "";
   /** The number of GetStatus calls. The plugin makes one for each WatchAccounts message that it has processed. */
   public final AtomicInteger statusCalls = new AtomicInteger();
+  public volatile JsonNode lastStatusRequest;
   /** The remote address of each streaming call. */
   public final List<InetSocketAddress> callers = new CopyOnWriteArrayList<>();
   /** The NoticeAccount requests, the response to them, and the ReportAccounts requests. */
@@ -157,6 +158,7 @@ public final class FakeBridge implements AutoCloseable {
       }
     }));
     server.createContext(service + "GetStatus", e -> {
+      lastStatusRequest = BridgeClient.JSON.readTree(e.getRequestBody().readAllBytes());
       statusCalls.incrementAndGet();
       byte[] body = "{\"version\":\"v1\",\"agents\":3,\"accountsConnected\":2}".getBytes(StandardCharsets.UTF_8);
       e.sendResponseHeaders(200, body.length);

@@ -11,7 +11,6 @@ import com.netflix.spinnaker.clouddriver.jobs.JobResult;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
 import io.fairlead.clouddriver.core.client.FakeBridge;
-import io.fairlead.clouddriver.optional.shared.UserAccess;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -48,7 +47,7 @@ class BridgeRetryTest {
     TaskRepository.threadLocalTask.set(owner);
     try {
       return new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20),
-          BridgeClient.IDLE_TIMEOUT, retry, new UserAccess(account -> false))
+          BridgeClient.IDLE_TIMEOUT, retry, account -> false, (account, isReadOnly, request) -> {})
           .runJob(new JobRequest(List.of(("agent://a " + arguments).split(" "))));
     } finally {
       TaskRepository.threadLocalTask.remove();

@@ -21,6 +21,7 @@ import io.fairlead.clouddriver.core.client.FakeBridge;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
 import io.fairlead.clouddriver.optional.shared.HoldLimiter;
 import io.fairlead.clouddriver.optional.shared.HoldSettings;
+import io.fairlead.clouddriver.optional.shared.UserAccess;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -93,7 +94,7 @@ class StatusInterceptorTest {
       return status;
     });
     controller.jobProviders = List.of(kubernetes, otherProvider);
-    executor.userAccess.propagateThrough(controller, "requestQueue");
+    UserAccess.unknown().propagateThrough(controller, "requestQueue");
     interceptor.installForManifests(controller, new DeckStatus((type, id) -> type + "/" + id));
     interceptor.installForJobs(controller);
   }

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
 import com.fasterxml.jackson.databind.JsonNode;
-import io.fairlead.clouddriver.core.accounts.AccountStorageProxyTest.FakeAccount;
+import io.fairlead.clouddriver.core.accounts.StoredAccountsFixture.FakeAccount;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.optional.shared.InClusterConfig;
 import java.nio.file.Files;

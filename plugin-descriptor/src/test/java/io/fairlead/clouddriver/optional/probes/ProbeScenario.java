@@ -9,7 +9,7 @@ import com.netflix.spinnaker.cats.provider.ProviderCache;
 import com.netflix.spinnaker.cats.provider.ProviderRegistry;
 import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.base.Proxies;
-import io.fairlead.clouddriver.optional.reads.ReadHooks;
+import io.fairlead.clouddriver.optional.reads.ReadsPart;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -31,7 +31,7 @@ public class ProbeScenario implements Executable {
     DefaultListableBeanFactory beans = new DefaultListableBeanFactory();
     beans.registerSingleton("registry", Proxies.wrap(ProviderRegistry.class, (method, arguments) -> cache));
     Clouddriver clouddriver = new Clouddriver(beans);
-    CacheSource source = new CacheSource(beans, clouddriver, types -> ReadHooks.checkTables(clouddriver, types));
+    CacheSource source = new CacheSource(beans, clouddriver, types -> ReadsPart.checkTables(clouddriver, types));
 
     assertTrue(source.hasCacheRow("pod", "stored"));
     assertFalse(source.hasCacheRow("pod", "missing"));

@@ -58,6 +58,7 @@ class GroupOperationTest {
   FakeBridge bridge;
   BridgeClient client;
   AgentJobExecutor executor;
+  final UserAccess userAccess = new UserAccess("fleet"::equals);
   final Task task = new InMemoryTaskRepository().create("ORCHESTRATION", "started");
   /** What "get replicas" returns in each member. A member without an entry is disconnected. */
   final Map<String, String> replicas = new ConcurrentHashMap<>(Map.of("a", "1", "b", "2", "c", "2"));
@@ -68,7 +69,8 @@ class GroupOperationTest {
     bridge.execute = this::respondToRead;
     client = new BridgeClient(bridge.settings());
     executor = new AgentJobExecutor(null, client, Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT,
-        BridgeRetry.DEFAULT, new UserAccess("fleet"::equals));
+        BridgeRetry.DEFAULT, account -> false,
+        (account, isReadOnly, request) -> request.put("access", userAccess.lookUp(account)));
     TaskRepository.threadLocalTask.set(task);
     MDC.put(RequestContext.USER, "ann");
     MDC.put(RequestContext.EXECUTION, "execution-1");
@@ -152,7 +154,7 @@ class GroupOperationTest {
     TaskLease lease = new TaskLease(client, "holder");
     lease.attach(task, new InMemoryTaskRepository());
     return new GroupOperation(new FakeOperation("fleet", body),
-        name -> new FakeOperation("fleet", () -> kubectl("delete " + name, "")), "fleet", client, executor,
+        name -> new FakeOperation("fleet", () -> kubectl("delete " + name, "")), "fleet", client, executor, userAccess,
         new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ZERO, lease, checkpoint,
         new FakeStages());
   }
@@ -432,7 +434,7 @@ class GroupOperationTest {
   void sendsTheRolesWithEveryRequestAndResumesWhenTheyChange() {
     FakeFiat fiat = new FakeFiat();
     fiat.roles.put("ann", "ops");
-    fiat.connect(executor.userAccess);
+    fiat.connect(userAccess);
     bridge.rollouts.addAll(List.of((request, out) -> {
       fiat.roles.put("ann", "dev");
       frames(RECORDED, SUCCESS).write(request, out);
@@ -447,7 +449,7 @@ class GroupOperationTest {
   void logsThatItWaitsForFiat() {
     FakeFiat fiat = new FakeFiat();
     fiat.roles.put("ann", "ops");
-    fiat.connect(executor.userAccess);
+    fiat.connect(userAccess);
     bridge.rollouts.addAll(List.of((request, out) -> {
       fiat.roles.clear();
       frames(RECORDED, SUCCESS).write(request, out);

@@ -18,6 +18,7 @@ import io.fairlead.clouddriver.core.client.FakeBridge;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
 import io.fairlead.clouddriver.optional.shared.HoldLimiter;
 import io.fairlead.clouddriver.optional.shared.HoldSettings;
+import io.fairlead.clouddriver.optional.shared.UserAccess;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -79,7 +80,7 @@ class OperationInterceptorTest {
     HoldLimiter limiter =
         new HoldLimiter(new HoldSettings(false, Duration.ofSeconds(5), Duration.ofSeconds(30), 4), System::nanoTime);
     rollouts = new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, "fleet"::equals,
-        () -> new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO),
+        () -> new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO), UserAccess.unknown(),
         new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, new FakeStages()),
         new TaskLeases(null, true), new OperationInputs("fleet"::equals, new DefaultNamespaces(name -> null)));
     rollouts.install(controller, warnings::add);

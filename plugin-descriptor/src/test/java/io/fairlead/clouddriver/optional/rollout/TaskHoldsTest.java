@@ -18,6 +18,7 @@ import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.FakeBridge;
 import io.fairlead.clouddriver.optional.shared.HoldLimiter;
 import io.fairlead.clouddriver.optional.shared.HoldSettings;
+import io.fairlead.clouddriver.optional.shared.UserAccess;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -99,7 +100,7 @@ class TaskHoldsTest {
     HoldLimiter limiter =
         new HoldLimiter(new HoldSettings(enabled, Duration.ofHours(1), Duration.ofSeconds(30), 4), now::get);
     new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, account -> false, () -> null,
-        new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1), stages),
+        UserAccess.unknown(), new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1), stages),
         new TaskLeases(null, true), new OperationInputs(account -> false, new DefaultNamespaces(name -> null)))
         .install(replica, warning -> {});
     return replica;

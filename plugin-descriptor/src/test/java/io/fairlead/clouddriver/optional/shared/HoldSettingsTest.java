@@ -3,6 +3,7 @@ package io.fairlead.clouddriver.optional.shared;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.fairlead.clouddriver.core.base.Settings;
+import io.fairlead.clouddriver.optional.holds.HoldsPart;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -51,7 +52,7 @@ class HoldSettingsTest {
       env.getPropertySources()
           .addFirst(new MapPropertySource("test", Map.of("ok-http-client.read-timeout-ms", configuredMs)));
       assertEquals(Duration.ofSeconds(seconds),
-          HoldSettings.read(env, HoldSettings.orcaReadTimeout(env), errors::add).rolloutTimeout);
+          HoldSettings.read(env, HoldsPart.orcaReadTimeout(env), errors::add).rolloutTimeout);
     });
   }
 }

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.fairlead.clouddriver.core.base.Settings;
 import io.fairlead.clouddriver.core.client.BridgeClient;
+import io.fairlead.clouddriver.optional.holds.HoldsPart;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -33,7 +34,7 @@ class SettingsFuzzTest {
       if (problems.isEmpty()) {
         Settings settings = Settings.read(env, error -> {});
         new BridgeClient(settings);
-        HoldSettings holds = HoldSettings.read(env, HoldSettings.orcaReadTimeout(env), error -> {});
+        HoldSettings holds = HoldSettings.read(env, HoldsPart.orcaReadTimeout(env), error -> {});
         assertTrue(holds.timeout.toNanos() > 0 && holds.maxConcurrent > 0);
         assertTrue(settings.startTimeout.toNanos() > 0 && settings.commandTimeout.plusMinutes(1).toNanos() > 0);
       }

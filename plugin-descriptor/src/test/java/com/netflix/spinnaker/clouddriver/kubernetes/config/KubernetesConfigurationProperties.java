@@ -7,6 +7,8 @@ import java.util.List;
 public class KubernetesConfigurationProperties {
   public static class ManagedAccount implements CredentialsDefinition {
     public String name = "stock";
+    public String kubeconfigFile;
+    public String context;
 
     @Override
     public String getName() {

@@ -1,16 +1,14 @@
-package io.fairlead.clouddriver.core.accounts;
+package io.fairlead.clouddriver.optional.scans;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
+import io.fairlead.clouddriver.core.accounts.AccountWatcher;
+import io.fairlead.clouddriver.core.accounts.Capture;
+import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.client.BridgeClient;
-import io.fairlead.clouddriver.core.queries.QueryScope;
-import io.fairlead.clouddriver.optional.scans.CredentialResolver;
 import java.io.IOException;
-import java.lang.reflect.InvocationTargetException;
-import java.lang.reflect.Method;
-import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -24,48 +22,39 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import org.springframework.beans.factory.BeanFactory;
-import org.springframework.beans.factory.BeanFactoryAware;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.SmartInitializingSingleton;
-import org.springframework.util.ClassUtils;
 
 /**
- * Wraps Clouddriver's repository of stored accounts. Writes and deletes pass through unchanged, and then the bridge is
- * notified to read the stored account. The notification is only a hint, because the bridge also scans periodically.
- *
- * <p>Agent accounts, moved accounts and pending accounts are hidden from Clouddriver's loader. An account is pending if
- * it is new and its name matches the bridge's capture, until the bridge lists or rejects it.
+ * Shows Clouddriver's own accounts to a bridge that takes them over. Writes and deletes of stored accounts pass through
+ * unchanged, and then the bridge is notified to read the stored account. The notification is only a hint, because the
+ * bridge also scans periodically. A new account whose name matches the bridge's capture is pending, and hidden from
+ * Clouddriver's loader, until the bridge lists or rejects it.
  *
  * <p>A background thread retries failed notifications. It also reports the accounts of other sources, and credentials
  * that only Clouddriver can read.
  */
-public final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSingleton, DisposableBean, Runnable {
-  private static final Logger log = LoggerFactory.getLogger(AccountStorageProxy.class);
+final class AccountScanner implements SmartInitializingSingleton, DisposableBean, Runnable {
+  private static final Logger log = LoggerFactory.getLogger(AccountScanner.class);
   /** Short, because a user's request waits for the notification. */
   private static final Duration NOTIFY_TIMEOUT = Duration.ofSeconds(3);
-  private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
+  static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
   /** The bridge discards a report after three intervals. */
   private static final Duration REPORT_INTERVAL = Duration.ofMinutes(1);
-  private static final String TYPE = "kubernetes";
-  /** The prefix of the reference that replaces a kubeconfig held by the bridge. */
-  private static final String SEALED_PREFIX = "fairlead-sealed:";
 
   private final BridgeClient bridge;
   private final AccountWatcher accounts;
   private final Class<?> managedAccount;
   private final Predicate<String> isLoaded;
   private final Supplier<List<CredentialsDefinition>> otherAccounts;
+  private final Function<String, Object> findStored;
   private final CredentialResolver resolver;
   private final Duration pollInterval;
   private final Thread thread = new Thread(this, "fairlead-storage");
   private volatile boolean stopped;
   /** The number of writes in progress for each account. The bridge cannot find a new account until they finish. */
   private final Map<String, Integer> activeWrites = new ConcurrentHashMap<>();
-  private final Set<String> warnedAccounts = ConcurrentHashMap.newKeySet();
-  /** Returns a stored account with its secret references resolved. Null until the repository is wrapped. */
-  private volatile Function<String, Object> accountLookup;
-  private volatile Runnable pollBuiltInAccounts = () -> {};
+  private volatile boolean hasRepository;
   // Only the background thread uses the fields below.
   private JsonNode lastReport;
   private long reportedAt;
@@ -73,17 +62,13 @@ public final class AccountStorageProxy implements BeanFactoryAware, SmartInitial
 
   /**
    * {@code isLoaded} reports whether Clouddriver has credentials with a name. {@code otherAccounts} supplies the
-   * accounts of all sources except the repository and the bridge.
+   * accounts of all sources except the repository and the bridge. {@code findStored} returns a stored account with its
+   * secret references resolved.
    */
-  AccountStorageProxy(BridgeClient bridge, AccountWatcher accounts, Class<?> managedAccount, Predicate<String> isLoaded,
-      Supplier<List<CredentialsDefinition>> otherAccounts,
-      CredentialResolver resolver) {
-    this(bridge, accounts, managedAccount, isLoaded, otherAccounts, resolver, POLL_INTERVAL);
-  }
-
-  /** Takes the interval between two checks for changes, which tests shorten. */
-  AccountStorageProxy(BridgeClient bridge, AccountWatcher accounts, Class<?> managedAccount, Predicate<String> isLoaded,
-      Supplier<List<CredentialsDefinition>> otherAccounts, CredentialResolver resolver, Duration pollInterval) {
+  AccountScanner(BridgeClient bridge, AccountWatcher accounts, Class<?> managedAccount, Predicate<String> isLoaded,
+      Supplier<List<CredentialsDefinition>> otherAccounts, Function<String, Object> findStored,
+      CredentialResolver resolver, Duration pollInterval) {
+    this.findStored = findStored;
     this.pollInterval = pollInterval;
     this.bridge = bridge;
     this.accounts = accounts;
@@ -93,52 +78,38 @@ public final class AccountStorageProxy implements BeanFactoryAware, SmartInitial
     this.resolver = resolver;
   }
 
-  @Override
-  public void setBeanFactory(BeanFactory beans) {
-    pollBuiltInAccounts = beans.getBean(BuiltInReporter.class)::poll;
-  }
-
   /** Returns a proxy for the repository bean. Methods are matched by name, because {@code save} was added in 1.29. */
   Object wrap(Object repository) {
-    log.info("Fairlead: watching stored accounts ({})", repository.getClass().getSimpleName());
-    accountLookup = name -> QueryScope.withDeadline(() -> ClouddriverAccounts.storedAccount(repository, name));
-    return Proxy.newProxyInstance(repository.getClass().getClassLoader(), ClassUtils.getAllInterfaces(repository), (proxy, method, arguments) -> {
-      int count = arguments == null ? 0 : arguments.length;
+    hasRepository = true;
+    return Proxies.wrapAll(repository, (method, arguments) -> {
+      Object argument = method.getParameterCount() == 1 ? arguments[0] : null;
       switch (method.getName()) {
         case "create":
         case "save":
         case "update":
-          if (count == 1 && managedAccount.isInstance(arguments[0])) {
-            return storeAccount(((CredentialsDefinition) arguments[0]).getName(),
-                () -> invoke(repository, method, arguments));
+          if (managedAccount.isInstance(argument)) {
+            return storeAccount(((CredentialsDefinition) argument).getName(),
+                () -> method.invoke(repository, arguments));
           }
           break;
         case "delete":
-          if (count == 1 && arguments[0] instanceof String) {
-            Object result = invoke(repository, method, arguments);
-            onDeleted((String) arguments[0]);
+          if (argument instanceof String) {
+            Object result = method.invoke(repository, arguments);
+            onDeleted((String) argument);
             return result;
-          }
-          break;
-        case "listByType":
-          // The loader calls the one-argument overload. Users page through the other overload.
-          if (count == 1 && TYPE.equals(arguments[0])) {
-            accounts.awaitInitialList();
-            // Loads are serialized, so one stalled query would block all later account changes.
-            return excludeAgentAccounts((List<?>) QueryScope.withDeadline(() -> invoke(repository, method, arguments)));
           }
           break;
         default:
       }
-      return invoke(repository, method, arguments);
+      return method.invoke(repository, arguments);
     });
   }
 
   private interface Invocation {
-    Object proceed() throws Throwable;
+    Object proceed() throws ReflectiveOperationException;
   }
 
-  private Object storeAccount(String name, Invocation invocation) throws Throwable {
+  private Object storeAccount(String name, Invocation invocation) throws ReflectiveOperationException {
     if (!accounts.capture().matchesStored(name)) {
       return invocation.proceed();
     }
@@ -188,56 +159,6 @@ public final class AccountStorageProxy implements BeanFactoryAware, SmartInitial
     }
   }
 
-  /** Returns the stored accounts that the built-in provider should serve. */
-  private List<?> excludeAgentAccounts(List<?> stored) {
-    accounts.builtIn.update(BuiltInAccounts.Source.STORED, stored);
-    // Take the snapshot after the storage was read: an account is marked as pending before it is stored.
-    AccountSnapshot snapshot = accounts.snapshot();
-    List<Object> remaining = new ArrayList<>();
-    for (Object listed : stored) {
-      Object definition = listed;
-      String name = ((CredentialsDefinition) definition).getName();
-      if (!snapshot.allowsBuiltIn(name)) {
-        continue;
-      }
-      if (isSealed(definition)) {
-        // Since the read, the bridge may have restored the kubeconfig and released the account.
-        definition = reread(definition, name);
-      }
-      if (isSealed(definition)) {
-        if (warnedAccounts.add(name)) {
-          log.warn("Fairlead: skipping stored account \"{}\" because its kubeconfig is sealed in the bridge and no agent serves it "
-              + "(run \"fairlead account unseal {}\" to restore the kubeconfig)", name, name);
-        }
-        continue;
-      }
-      warnedAccounts.remove(name);
-      remaining.add(definition);
-    }
-    return remaining;
-  }
-
-  public static boolean isSealed(Object definition) {
-    return BridgeClient.JSON.valueToTree(definition).path("kubeconfigContents").asText().startsWith(SEALED_PREFIX);
-  }
-
-  /** Returns the currently stored account, or the listed definition if the lookup fails. */
-  private Object reread(Object listed, String name) {
-    try {
-      return accountLookup.apply(name);
-    } catch (RuntimeException e) {
-      return listed; // The account was deleted or references an unavailable secret.
-    }
-  }
-
-  private static Object invoke(Object target, Method method, Object[] arguments) throws Throwable {
-    try {
-      return method.invoke(target, arguments);
-    } catch (InvocationTargetException e) {
-      throw e.getCause();
-    }
-  }
-
   /** Starts the background thread. Account sources and credentials are available at this point. */
   @Override
   public void afterSingletonsInstantiated() {
@@ -248,11 +169,9 @@ public final class AccountStorageProxy implements BeanFactoryAware, SmartInitial
   @Override
   public void run() {
     Capture capture = accounts.capture();
-    pollBuiltInAccounts.run();
     while (!stopped) {
       capture = accounts.awaitCaptureChange(capture, pollInterval);
       try {
-        pollBuiltInAccounts.run();
         if (accounts.problem() == null) {
           reconcilePending();
           sendReport(capture);
@@ -314,9 +233,8 @@ public final class AccountStorageProxy implements BeanFactoryAware, SmartInitial
     ArrayNode credentials = BridgeClient.JSON.createArrayNode();
     Set<String> seen = new HashSet<>();
     for (String name : capture.referring) {
-      Function<String, Object> repository = accountLookup;
-      if (repository != null && seen.add(name)) {
-        credentials.add(resolver.resolve(name, () -> BridgeClient.JSON.valueToTree(repository.apply(name))));
+      if (hasRepository && seen.add(name)) {
+        credentials.add(resolver.resolve(name, () -> BridgeClient.JSON.valueToTree(findStored.apply(name))));
       }
     }
     for (CredentialsDefinition account : otherAccounts.get()) {

@@ -1,61 +1,69 @@
 package io.fairlead.clouddriver.optional.reads;
 
-import io.fairlead.clouddriver.core.base.Beans;
+import io.fairlead.clouddriver.core.Core;
+import io.fairlead.clouddriver.core.Part;
+import io.fairlead.clouddriver.core.PartContext;
 import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.SelfCheck;
 import io.fairlead.clouddriver.core.base.Settings;
+import io.fairlead.clouddriver.core.client.StatusRequest;
+import io.fairlead.clouddriver.optional.shared.CacheTables;
 import java.lang.reflect.Method;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Predicate;
-import java.util.function.Supplier;
 import org.jooq.DSLContext;
 import org.jooq.SQLDialect;
 import org.springframework.beans.factory.SmartInitializingSingleton;
-import org.springframework.beans.factory.support.DefaultListableBeanFactory;
-import org.springframework.core.env.Environment;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /** Connects this package to Clouddriver's view providers, Fiat's client and Spring's response handling. */
-public final class ReadHooks {
-  private final DefaultListableBeanFactory beans;
+public final class ReadsPart implements Part, CacheTables {
+  private final Core core;
   private final Clouddriver clouddriver;
   private final SelfCheck selfCheck;
   private final ReadInterceptor reads;
   private final boolean isEnabled;
+  /** The fields of the protocol's {@code SelfCheck} that show which code reads the cache. */
+  private volatile Map<String, String> readPath = Map.of();
 
-  /** The self-check must already know where Clouddriver keeps its cache. */
-  public ReadHooks(DefaultListableBeanFactory beans, Clouddriver clouddriver, SelfCheck selfCheck) {
-    this.beans = beans;
-    this.clouddriver = clouddriver;
-    this.selfCheck = selfCheck;
+  public ReadsPart(PartContext context) {
+    this.core = context.core;
+    this.clouddriver = core.clouddriver;
+    this.selfCheck = core.selfCheck;
     this.reads = new ReadInterceptor(Clouddriver.CACHE_UTILS, Clouddriver.VIEW_PROVIDERS, System::currentTimeMillis,
         this::reportPath);
-    boolean isRequested = Settings.readBoolean(beans.getBean(Environment.class), Settings.PREFIX + "fastReads",
-        selfCheck::addSettingError);
+    boolean isRequested =
+        Settings.readBoolean(core.environment, Settings.PREFIX + "fastReads", selfCheck::addSettingError);
     this.isEnabled = isRequested && selfCheck.usesSqlCache();
-  }
 
-  /** Registers the beans. {@code agentAccounts} returns a snapshot of the accounts that agents serve. */
-  public void registerBeans(Supplier<Predicate<String>> agentAccounts, Predicate<String> isKubernetesAccount) {
+    context.provide(CacheTables.class, this);
     if (isEnabled) {
-      SmartInitializingSingleton starter = () -> reads.start(() -> findDatabase(clouddriver), agentAccounts,
-          isKubernetesAccount, ReadInterceptor.CHECK_INTERVAL);
-      Beans.register(beans, "fairleadReads", ReadInterceptor.class, () -> reads);
-      Beans.register(beans, "fairleadReadsStarter", SmartInitializingSingleton.class, () -> starter);
+      SmartInitializingSingleton starter = this::start;
+      context.addService("fairleadReads", () -> reads);
+      context.addService("fairleadReadsStarter", () -> starter);
     } else if (selfCheck.usesSqlCache()) {
       reportPath(ReadInterceptor.ReadPath.DISABLED, "");
     }
   }
 
+  private void start() {
+    Predicate<String> isKubernetesAccount = name -> core.isAgentAccount(name) || core.accountHooks.isLoaded(name);
+    reads.start(() -> findDatabase(clouddriver), () -> core.accounts().snapshot()::isAgentAccount, isKubernetesAccount,
+        ReadInterceptor.CHECK_INTERVAL);
+  }
+
   /** Adds the {@link EmptyResponseGuard} to Spring's RequestMappingHandlerAdapter, before that bean is initialized. */
-  public void extendHandlerAdapter(Object adapter) {
-    if (!isEnabled) {
+  @Override
+  public void extend(Object bean) {
+    boolean isHandlerAdapter = bean.getClass().getName().equals(Clouddriver.HANDLER_ADAPTER);
+    if (!isEnabled || !isHandlerAdapter) {
       return;
     }
     try {
-      EmptyResponseGuard.install(adapter);
+      EmptyResponseGuard.install(bean);
     } catch (ReflectiveOperationException e) {
       selfCheck.addWarning("the plugin cannot extend " + Clouddriver.HANDLER_ADAPTER + " (" + e
           + "), so a failed search or list returns an empty result");
@@ -63,6 +71,7 @@ public final class ReadHooks {
   }
 
   /** Returns a proxy for a view provider or Fiat's evaluator, and any other bean unchanged. */
+  @Override
   public Object wrap(Object bean) {
     if (!isEnabled) {
       return bean;
@@ -73,9 +82,19 @@ public final class ReadHooks {
     return reads.wrap(bean);
   }
 
-  /** Reports whether a type is known to have no table. */
+  @Override
+  public void addToStatus(StatusRequest request) {
+    request.selfCheck.putAll(readPath);
+  }
+
+  @Override
   public boolean isTableMissing(String type) {
     return reads.isTableMissing(type);
+  }
+
+  @Override
+  public void checkTables(List<String> types) {
+    checkTables(clouddriver, types);
   }
 
   /** Throws unless Clouddriver can read the rows and the links of all types. It also works without fast reads. */
@@ -112,6 +131,6 @@ public final class ReadHooks {
   }
 
   private void reportPath(ReadInterceptor.ReadPath path, String reason) {
-    selfCheck.setReadPath(path.name(), reason);
+    readPath = Map.of("readPath", "READ_PATH_" + path.name(), "readPathError", reason);
   }
 }

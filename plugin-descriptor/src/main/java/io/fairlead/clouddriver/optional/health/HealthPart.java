@@ -1,0 +1,50 @@
+package io.fairlead.clouddriver.optional.health;
+
+import io.fairlead.clouddriver.core.Core;
+import io.fairlead.clouddriver.core.Part;
+import io.fairlead.clouddriver.core.PartContext;
+import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.optional.shared.CacheTables;
+import io.fairlead.clouddriver.optional.shared.HoldLimiter;
+import java.util.Set;
+import java.util.concurrent.ConcurrentSkipListSet;
+
+/** Connects this package to Clouddriver's ManifestController and JobController. */
+public final class HealthPart implements Part {
+  private final Core core;
+  private final HoldLimiter limiter;
+  private final CacheTables tables;
+  private final Set<String> missingControllers =
+      new ConcurrentSkipListSet<>(Set.of(Clouddriver.MANIFEST_CONTROLLER, Clouddriver.JOB_CONTROLLER));
+
+  public HealthPart(PartContext context) {
+    this.core = context.core;
+    this.limiter = context.find(HoldLimiter.class).orElseGet(HoldLimiter::disabled);
+    this.tables = context.find(CacheTables.class).orElse(CacheTables.UNKNOWN);
+  }
+
+  @Override
+  public void extend(Object bean) {
+    String type = bean.getClass().getName();
+    missingControllers.remove(type);
+    if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {
+      createInterceptor().installForManifests(bean, new DeckStatus(this::findCachedApplication));
+    } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {
+      createInterceptor().installForJobs(bean);
+    }
+  }
+
+  private StatusInterceptor createInterceptor() {
+    return new StatusInterceptor(limiter, core::isAgentAccount, core.selfCheck::addWarning);
+  }
+
+  private String findCachedApplication(String type, String id) {
+    return tables.isTableMissing(type) ? null : DeckStatus.readApplication(core.clouddriver.providerCache(), type, id);
+  }
+
+  @Override
+  public void reportMissingHooks() {
+    missingControllers.forEach(controller -> core.selfCheck.addWarning("this Clouddriver has no " + controller
+        + ", so the holds and health results of its endpoints are disabled"));
+  }
+}
