@@ -48,7 +48,8 @@ public final class AccountHooks {
    * Registers the beans. statusRequest returns each status request to the bridge. statusListener gets each response,
    * and must not block.
    */
-  public void registerBeans(Settings settings, Supplier<StatusRequest> statusRequest, Consumer<JsonNode> statusListener) {
+  public void registerBeans(Settings settings, Supplier<StatusRequest> statusRequest,
+      Consumer<JsonNode> statusListener) {
     Beans.register(beans, "fairleadAccounts", AccountWatcher.class,
         () -> new AccountWatcher(bridge, settings, kinds != null, statusRequest, statusListener));
     Beans.register(beans, SOURCE_BEAN, clouddriverAccounts.accountSourceType(),

@@ -38,6 +38,6 @@ public final class AccountSnapshot {
   /** Reports whether agents serve this built-in account or are about to. */
   public boolean isAgentAccount(String name) {
     return accounts.containsKey(name) && !BuiltInAccounts.isTentative(accounts.get(name))
-        || capture.isClaimed(name) || pending.contains(name);
+        || capture.isReserved(name) || pending.contains(name);
   }
 }

@@ -209,7 +209,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
       if (!pending.remove(name)) {
         return;
       }
-      if (!contains(name) && !capture.isClaimed(name)) {
+      if (!contains(name) && !capture.isReserved(name)) {
         version++;
         lock.notifyAll();
       }

@@ -16,7 +16,7 @@ public final class Capture {
 
   final JsonNode json;
   private final Pattern stored, configured, except;
-  private final Set<String> claimed = new HashSet<>();
+  private final Set<String> reserved = new HashSet<>();
   /** Stored accounts whose credentials must be reported. */
   public final Set<String> referring = new TreeSet<>();
   /** The ID of a requested report, which must be sent immediately and echo this value; 0 if there is none. */
@@ -27,7 +27,7 @@ public final class Capture {
     this.stored = compileGlobs(json.path("stored"));
     this.configured = compileGlobs(json.path("configured"));
     this.except = compileGlobs(json.path("except"));
-    json.path("names").forEach(n -> claimed.add(n.asText()));
+    json.path("names").forEach(n -> reserved.add(n.asText()));
     json.path("referring").forEach(n -> referring.add(n.asText()));
     this.survey = json.path("survey").asLong();
   }
@@ -55,12 +55,12 @@ public final class Capture {
 
   /** Reports whether Clouddriver loads the same accounts with both captures. */
   boolean selectsSameAccounts(Capture other) {
-    return claimed.equals(other.claimed) && json.path("stored").equals(other.json.path("stored"))
+    return reserved.equals(other.reserved) && json.path("stored").equals(other.json.path("stored"))
         && json.path("except").equals(other.json.path("except"));
   }
 
   /** Reports whether this built-in account is reserved for agents, even if the bridge does not list it yet. */
-  public boolean isClaimed(String name) {
-    return claimed.contains(name);
+  public boolean isReserved(String name) {
+    return reserved.contains(name);
   }
 }

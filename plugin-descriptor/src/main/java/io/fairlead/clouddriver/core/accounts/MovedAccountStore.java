@@ -55,7 +55,7 @@ final class MovedAccountStore implements MovedAccounts.Store {
   }
 
   @Override
-  public Set<String> readClaims() {
-    return sqlContext.get().map(BridgeTables::readClaims).orElse(Set.of());
+  public Set<String> readOwnedNames() {
+    return sqlContext.get().map(BridgeTables::readOwnedNames).orElse(Set.of());
   }
 }

@@ -21,7 +21,7 @@ final class MovedAccounts {
     void writeRecord(Set<String> names);
 
     /** Returns the names that agents and groups own, according to the bridges' own tables. */
-    Set<String> readClaims();
+    Set<String> readOwnedNames();
   }
 
   private final AccountWatcher accounts;
@@ -38,7 +38,7 @@ final class MovedAccounts {
       if (accounts.problem() == null) {
         updateRecord();
       } else {
-        accounts.setMovedAccounts(store.readRecord().orElseGet(store::readClaims));
+        accounts.setMovedAccounts(store.readRecord().orElseGet(store::readOwnedNames));
       }
     } catch (Throwable e) { // Also catch errors: the caller is the only thread that reloads accounts.
       log.warn("Fairlead: cannot read or record which built-in accounts have moved to agents; retrying", e);

@@ -91,7 +91,7 @@ public final class BridgeClient {
 
   /** Returns a client with the current certificates. If the files are invalid, the previous client stays in use. */
   private HttpClient currentClient() throws NotStartedException {
-    if (!https || !claimCertificateCheck()) {
+    if (!https || !reserveCertificateCheck()) {
       return http;
     }
     try {
@@ -104,7 +104,7 @@ public final class BridgeClient {
   }
 
   /** Reports whether the caller must check the certificate files. */
-  private synchronized boolean claimCertificateCheck() {
+  private synchronized boolean reserveCertificateCheck() {
     long now = System.nanoTime();
     if (http != null && now - lastCheckedAt < CERTIFICATE_CHECK_INTERVAL.toNanos()) {
       return false;

@@ -17,8 +17,8 @@ public final class BridgeTables {
   private static final String SCHEMA_OR_ACCESS_STATE_CLASS = "42";
   /** The states of a canceled statement in PostgreSQL and in MariaDB. */
   private static final Set<String> CANCELED_STATES = Set.of("57014", "70100");
-  /** An approval and a release also leave a claim, but no account. */
-  private static final String CLAIMS_SQL = "SELECT c.name FROM fairlead_claim c WHERE c.is_group"
+  /** An approval and a release also leave a row in fairlead_claim, but no account. */
+  private static final String OWNED_NAMES_SQL = "SELECT c.name FROM fairlead_claim c WHERE c.is_group"
       + " OR EXISTS (SELECT 1 FROM fairlead_account a WHERE a.name = c.name AND NOT a.removing)";
 
   private BridgeTables() {}
@@ -42,10 +42,10 @@ public final class BridgeTables {
    * Returns the names that agent accounts and groups own, using a jOOQ DSLContext. The result is empty if the tables
    * are inaccessible, as they are before the first bridge starts. Any other failure throws.
    */
-  public static Set<String> readClaims(Object context) {
+  public static Set<String> readOwnedNames(Object context) {
     ConnectionProvider connections = ((DSLContext) context).configuration().connectionProvider();
     Connection connection = connections.acquire();
-    try (PreparedStatement statement = connection.prepareStatement(CLAIMS_SQL)) {
+    try (PreparedStatement statement = connection.prepareStatement(OWNED_NAMES_SQL)) {
       statement.setQueryTimeout(QUERY_TIMEOUT_SECONDS);
       return readNames(statement);
     } catch (SQLException e) {

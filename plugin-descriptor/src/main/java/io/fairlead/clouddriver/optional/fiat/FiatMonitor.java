@@ -42,7 +42,7 @@ public final class FiatMonitor implements SmartInitializingSingleton, Disposable
   private volatile boolean isReachable;
   /** When the first of the consecutive failed probes started, in nanoseconds, or null. */
   private Long failingSince;
-  /** The claimed sync, whose result is its error. It is null once a bridge has that result. */
+  /** The leased sync, whose result is its error. It is null once a bridge has that result. */
   private Future<String> sync;
   private String syncId;
 
@@ -86,7 +86,7 @@ public final class FiatMonitor implements SmartInitializingSingleton, Disposable
     }
   }
 
-  /** Reports the claimed sync or claims the next one. A Clouddriver that cannot reach Fiat leaves syncs to others. */
+  /** Reports the leased sync or leases the next one. A Clouddriver that cannot reach Fiat leaves syncs to others. */
   private void exchangeSync() {
     try {
       if (sync != null) {

@@ -3,7 +3,7 @@
  *
  * <p>Invariants:
  * <ul>
- *   <li>The bridges decide when to sync. A Clouddriver that cannot reach Fiat claims no sync.
+ *   <li>The bridges decide when to sync. A Clouddriver that cannot reach Fiat leases no sync.
  *   <li>This package authorizes nothing. {@code UserAccess} looks up users with Clouddriver's own Fiat client.
  * </ul>
  */

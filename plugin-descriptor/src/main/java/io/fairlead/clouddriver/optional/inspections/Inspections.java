@@ -74,9 +74,9 @@ final class Inspections implements SmartInitializingSingleton, DisposableBean, R
   /** Returns false if a call failed, which is expected with an older bridge. */
   private boolean serveNext() {
     try {
-      JsonNode claim = bridge.call("ClaimInspection", Map.of(), BridgeClient.IDLE_TIMEOUT);
-      if (claim.has("inspection")) {
-        bridge.call("ReportInspection", inspect(claim.get("inspection")), BridgeClient.IDLE_TIMEOUT);
+      JsonNode response = bridge.call("ClaimInspection", Map.of(), BridgeClient.IDLE_TIMEOUT);
+      if (response.has("inspection")) {
+        bridge.call("ReportInspection", inspect(response.get("inspection")), BridgeClient.IDLE_TIMEOUT);
       }
       return true;
     } catch (Throwable e) { // Also catch errors: nothing replaces a worker.

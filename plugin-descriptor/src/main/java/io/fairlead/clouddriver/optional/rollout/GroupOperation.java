@@ -102,7 +102,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   }
 
   /**
-   * Fails a task whose Clouddriver stopped while it waited for the bridge. No other process can claim that task.
+   * Fails a task whose Clouddriver stopped while it waited for the bridge. No other process can take over that task.
    * Returns the task, or a failed copy if this Clouddriver cannot write to it, as with a read replica.
    */
   static Task failIfNeverStarted(Task task) {

@@ -94,8 +94,8 @@ final class OperationInterceptor {
     Object originalProcessor = ReflectionUtils.getField(processor, controller);
     TaskRepository originalTasks = (TaskRepository) ReflectionUtils.getField(tasks, controller);
     repository = originalTasks;
-    boolean resumesTasks =
-        leases.install(originalProcessor, (lease, claim) -> resume(originalProcessor, originalTasks, lease, claim));
+    boolean resumesTasks = leases.install(originalProcessor,
+        (lease, takeover) -> resume(originalProcessor, originalTasks, lease, takeover));
     if (!resumesTasks) {
       onWarning.accept("the plugin cannot extend " + originalProcessor.getClass().getName()
           + ", so rollouts fail when Clouddriver restarts");
@@ -151,18 +151,18 @@ final class OperationInterceptor {
     return task;
   }
 
-  /** Runs a claimed task with Clouddriver's processor, so that it ends with the usual results. */
-  private void resume(Object processor, TaskRepository tasks, TaskLease lease, JsonNode claim) {
-    String id = claim.path("task").asText();
+  /** Runs a task that was taken over with Clouddriver's processor, so that it ends with the usual results. */
+  private void resume(Object processor, TaskRepository tasks, TaskLease lease, JsonNode takeover) {
+    String id = takeover.path("task").asText();
     try {
       Task task = tasks.get(id);
       if (task == null || task.getStatus().isCompleted()) {
         lease.state = TaskLease.State.FINISHED;
         return;
       }
-      List<Object> operations = List.of(new ResumedOperation(bridge, lease, claim, lease.takeOver(task), isGroup,
+      List<Object> operations = List.of(new ResumedOperation(bridge, lease, takeover, lease.takeOver(task), isGroup,
           checkpoint -> (GroupOperation) wrap(inputs.convert(checkpoint), checkpoint.group, lease, checkpoint)));
-      log.info("Fairlead: resuming task {} of rollout {}", id, claim.path("rollout").asText());
+      log.info("Fairlead: resuming task {} of rollout {}", id, takeover.path("rollout").asText());
       holds.startAgentTask(() -> leases.start(lease, () ->
           Reflection.call(processor, "process", Clouddriver.PROVIDER_NAME, operations, UUID.randomUUID().toString())));
     } catch (ReflectiveOperationException | RuntimeException e) {

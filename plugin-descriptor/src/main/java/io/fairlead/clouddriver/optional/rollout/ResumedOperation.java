@@ -14,7 +14,7 @@ import java.util.Objects;
 import java.util.function.Predicate;
 import org.slf4j.MDC;
 
-/** Continues the operation of a claimed task as its original user, or fails it with the state of the fleet. */
+/** Continues the operation of a resumed task as its original user, or fails it with the state of the fleet. */
 final class ResumedOperation implements AtomicOperation<Object> {
   /** Limits the damage from an operation that crashes each Clouddriver that runs it. */
   static final int MAX_RESUMES = 10;
@@ -29,17 +29,17 @@ final class ResumedOperation implements AtomicOperation<Object> {
 
   private final BridgeClient bridge;
   private final TaskLease lease;
-  private final JsonNode claim;
+  private final JsonNode takeover;
   private final int earlierResumes;
   private final Predicate<String> isGroup;
   private final Factory factory;
-  private final long claimedAt = System.nanoTime();
+  private final long takenOverAt = System.nanoTime();
 
-  ResumedOperation(BridgeClient bridge, TaskLease lease, JsonNode claim, int earlierResumes, Predicate<String> isGroup,
-      Factory factory) {
+  ResumedOperation(BridgeClient bridge, TaskLease lease, JsonNode takeover, int earlierResumes,
+      Predicate<String> isGroup, Factory factory) {
     this.bridge = bridge;
     this.lease = lease;
-    this.claim = claim;
+    this.takeover = takeover;
     this.earlierResumes = earlierResumes;
     this.isGroup = isGroup;
     this.factory = factory;
@@ -48,18 +48,18 @@ final class ResumedOperation implements AtomicOperation<Object> {
 
   @Override
   public Object operate(List<Object> priorOutputs) {
-    if (claim.has("problem") || earlierResumes >= MAX_RESUMES) {
-      throw abandon(claim.path("problem").asText("it was interrupted more than " + MAX_RESUMES + " times"));
+    if (takeover.has("problem") || earlierResumes >= MAX_RESUMES) {
+      throw abandon(takeover.path("problem").asText("it was interrupted more than " + MAX_RESUMES + " times"));
     }
     Checkpoint checkpoint;
     try {
-      checkpoint = Checkpoint.decode(Base64.getDecoder().decode(claim.path("checkpoint").asText()));
+      checkpoint = Checkpoint.decode(Base64.getDecoder().decode(takeover.path("checkpoint").asText()));
     } catch (IOException e) {
       throw abandon("this plugin cannot read the checkpoint"); // The exception can quote a Secret.
     }
     checkpoint.headers.forEach(MDC::put); // Clouddriver clears the context after the task.
-    return createOperation(checkpoint).resume(claim.path("rollout").asText(),
-        claimedAt - claim.path("ageMs").asLong() * 1_000_000, claim.path("recorded").asBoolean());
+    return createOperation(checkpoint).resume(takeover.path("rollout").asText(),
+        takenOverAt - takeover.path("ageMs").asLong() * 1_000_000, takeover.path("recorded").asBoolean());
   }
 
   /** Retries while Clouddriver may still be loading the group. */
@@ -75,7 +75,7 @@ final class ResumedOperation implements AtomicOperation<Object> {
           throw new IOException("Clouddriver cannot create the operation ("
               + Objects.requireNonNullElse(e.getCause(), e).getClass().getName() + ")");
         }
-      }, e -> isGroup.test(checkpoint.group) || System.nanoTime() - claimedAt < LIST_TIMEOUT.toNanos());
+      }, e -> isGroup.test(checkpoint.group) || System.nanoTime() - takenOverAt < LIST_TIMEOUT.toNanos());
     } catch (IOException e) {
       throw abandon(e.getMessage());
     }
@@ -85,7 +85,8 @@ final class ResumedOperation implements AtomicOperation<Object> {
     try {
       if (!lease.isLost()) {
         String error = bridge.call("AbandonRollout",
-            Map.of("rollout", claim.path("rollout").asText(), "reason", reason), CALL_TIMEOUT).path("error").asText();
+            Map.of("rollout", takeover.path("rollout").asText(), "reason", reason), CALL_TIMEOUT)
+            .path("error").asText();
         lease.isResumable = false;
         return new IllegalStateException(DisplayText.format(error));
       }

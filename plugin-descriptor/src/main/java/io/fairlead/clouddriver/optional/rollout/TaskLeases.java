@@ -21,11 +21,11 @@ import org.slf4j.LoggerFactory;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.util.ReflectionUtils;
 
-/** Renews the {@link TaskLease}s of this process, and claims the tasks of Clouddriver processes that have stopped. */
+/** Renews the {@link TaskLease}s of this process, and takes over the tasks of stopped Clouddriver processes. */
 final class TaskLeases implements SmartInitializingSingleton {
   private static final Duration SYNC_INTERVAL = Duration.ofSeconds(2), SYNC_TIMEOUT = Duration.ofSeconds(5);
   /** How long a process that could not write to a task, such as a read-only replica, leaves all tasks to others. */
-  private static final Duration CLAIM_DELAY = Duration.ofSeconds(10);
+  private static final Duration TAKEOVER_DELAY = Duration.ofSeconds(10);
   private static final Logger log = LoggerFactory.getLogger(TaskLeases.class);
 
   private final BridgeClient bridge;
@@ -34,16 +34,16 @@ final class TaskLeases implements SmartInitializingSingleton {
   private final ThreadLocal<TaskLease> starting = new ThreadLocal<>();
   private volatile BiConsumer<TaskLease, JsonNode> resumer;
   private volatile boolean isStopping, runsOperations;
-  private long nextClaimAt = System.nanoTime();
+  private long nextTakeoverAt = System.nanoTime();
 
-  /** Unless {@code runsOperations} is true, the process claims no task until it has received a rollout itself. */
+  /** Unless {@code runsOperations} is true, the process takes over no task until it has received a rollout itself. */
   TaskLeases(BridgeClient bridge, boolean runsOperations) {
     this.runsOperations = runsOperations;
     this.bridge = bridge;
   }
 
   /**
-   * Makes Clouddriver's processor use the task of a lease. The resumer gets each claimed lease with the protocol's
+   * Makes Clouddriver's processor use the task of a lease. The resumer gets each new lease with the protocol's
    * {@code Claim}, on its own thread. Returns false if the processor has no task repository.
    */
   boolean install(Object processor, BiConsumer<TaskLease, JsonNode> resumer) {
@@ -102,13 +102,13 @@ final class TaskLeases implements SmartInitializingSingleton {
     thread.start();
   }
 
-  /** Sends the state of all leases to the bridge. Reports whether a task was claimed, in which case more may wait. */
+  /** Sends the state of all leases to the bridge. Reports whether a task was taken over, so that more may wait. */
   synchronized boolean sync() {
     Map<String, State> states = new HashMap<>();
     leases.forEach((task, lease) -> states.put(task, lease.state));
     long sentAt = System.nanoTime();
     if (states.containsValue(State.RELEASED)) {
-      nextClaimAt = sentAt + CLAIM_DELAY.toNanos();
+      nextTakeoverAt = sentAt + TAKEOVER_DELAY.toNanos();
     }
     // If the call fails, the leases that have ended expire instead.
     leases.keySet().removeIf(task -> states.getOrDefault(task, State.HELD) != State.HELD);
@@ -116,19 +116,19 @@ final class TaskLeases implements SmartInitializingSingleton {
     try {
       response = bridge.call("SyncTasks", Map.of("holder", holder, "running", select(states, State.HELD),
           "released", select(states, State.RELEASED), "finished", select(states, State.FINISHED),
-          "claim", runsOperations && !isStopping && sentAt - nextClaimAt >= 0), SYNC_TIMEOUT);
+          "claim", runsOperations && !isStopping && sentAt - nextTakeoverAt >= 0), SYNC_TIMEOUT);
     } catch (IOException | RuntimeException e) {
       log.debug("Fairlead: failed to renew the leases of rollout tasks: {}", e.getClass().getName());
       return false;
     }
     response.path("renewed").forEach(task -> leases.get(task.asText()).confirm(sentAt));
-    for (JsonNode claim : response.path("claimed")) {
-      TaskLease lease = newLease(), previous = leases.put(claim.path("task").asText(), lease);
+    for (JsonNode takeover : response.path("claimed")) {
+      TaskLease lease = newLease(), previous = leases.put(takeover.path("task").asText(), lease);
       if (previous != null) {
         previous.state = State.LOST;
       }
       lease.confirm(sentAt);
-      startThread("fairlead-task-resume", () -> resumer.accept(lease, claim));
+      startThread("fairlead-task-resume", () -> resumer.accept(lease, takeover));
     }
     return response.path("claimed").size() > 0;
   }

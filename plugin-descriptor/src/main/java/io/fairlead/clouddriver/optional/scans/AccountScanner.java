@@ -193,7 +193,7 @@ final class AccountScanner implements SmartInitializingSingleton, DisposableBean
       if (activeWrites.containsKey(name)) {
         continue;
       }
-      if (accounts.contains(name) || capture.isClaimed(name) || !capture.matchesStored(name)) {
+      if (accounts.contains(name) || capture.isReserved(name) || !capture.matchesStored(name)) {
         accounts.removePending(name);
       } else {
         notifyBridge(name, true);

@@ -171,7 +171,7 @@ class MovedAccountsTest {
   }
 
   @Test
-  void readsClaimsWithoutRecord() throws IOException {
+  void readsOwnedNamesWithoutRecord() throws IOException {
     database.execute("CREATE TABLE fairlead_claim (name varchar, is_group boolean)");
     database.execute("CREATE TABLE fairlead_account (name varchar, removing boolean)");
     database.execute("INSERT INTO fairlead_claim VALUES ('moved', FALSE), ('group', TRUE), ('approved', FALSE),"
@@ -188,7 +188,7 @@ class MovedAccountsTest {
   }
 
   @Test
-  void servesNoBuiltInAccountWhileClaimsAreUnknown() throws Exception {
+  void servesNoBuiltInAccountWhileOwnersAreUnknown() throws Exception {
     connection.close();
     assertEquals(Set.of(), new Replica("stock").loaded());
   }

@@ -109,13 +109,13 @@ class StoredAccountsTest extends StoredAccountsFixture {
   }
 
   @Test
-  void keepsClaimedAccountsWhileBridgeStarts() throws InterruptedException {
+  void keepsReservedAccountsWhileBridgeStarts() throws InterruptedException {
     delegate.create(new FakeAccount("take-failed"));
     sendListAndAwait(FakeBridge.listWithCapture(CAPTURE.replace("]}", "],\"names\":[\"take-failed\"]}")),
-        () -> accounts.capture().isClaimed("take-failed"));
+        () -> accounts.capture().isReserved("take-failed"));
     sendListAndAwait(FakeBridge.list(true, "other"), () -> accounts.contains("other"));
     assertEquals("", listedNames());
-    sendListAndAwait(FakeBridge.listWithCapture(CAPTURE, "other"), () -> !accounts.capture().isClaimed("take-failed"));
+    sendListAndAwait(FakeBridge.listWithCapture(CAPTURE, "other"), () -> !accounts.capture().isReserved("take-failed"));
     assertEquals("take-failed", listedNames());
   }
 

@@ -73,10 +73,10 @@ class FiatMonitorTest {
   }
 
   @Test
-  void reportsTheResultOfEachClaimedSync() throws InterruptedException {
-    BlockingQueue<String> claims = new LinkedBlockingQueue<>();
+  void reportsTheResultOfEachLeasedSync() throws InterruptedException {
+    BlockingQueue<String> syncs = new LinkedBlockingQueue<>();
     BlockingQueue<JsonNode> results = new LinkedBlockingQueue<>();
-    bridge.handle("ClaimRoleSync", request -> Objects.toString(claims.poll(), "{}"));
+    bridge.handle("ClaimRoleSync", request -> Objects.toString(syncs.poll(), "{}"));
     bridge.handle("ReportRoleSync", request -> {
       if (request.path("finished").asBoolean()) {
         results.add(request);
@@ -86,7 +86,7 @@ class FiatMonitorTest {
     monitor.afterSingletonsInstantiated();
     for (int status : new int[] {503, 200}) {
       syncStatus = status;
-      claims.add("{\"id\":\"s" + status + "\"}");
+      syncs.add("{\"id\":\"s" + status + "\"}");
       assertEquals(BridgeClient.JSON.valueToTree(Map.of("id", "s" + status, "finished", true,
           "error", status == 200 ? "" : address + ": HTTP 503")), results.take());
     }

@@ -471,7 +471,7 @@ class GroupOperationTest {
 
   /** The frame that confirms the journal entry may have been lost with the stream. */
   @Test
-  void doesNotClaimThatNothingChangedAfterABrokenStream() {
+  void doesNotReportThatNothingChangedAfterABrokenStream() {
     bridge.rollouts.addAll(List.of(frames("{}"), FakeBridge.error("unauthenticated")));
     String failure = failureOf(this::deploy);
     assertTrue(failure.endsWith("some clusters may have been changed, see \"fairlead group show fleet\""), failure);

@@ -45,7 +45,7 @@ class TaskLeasesTest {
       final TaskRepository tasks = new InMemoryTaskRepository();
     };
     TaskLeases leases = new TaskLeases(new BridgeClient(bridge.settings()), true);
-    leases.install(processor, (lease, claim) -> {});
+    leases.install(processor, (lease, takeover) -> {});
     TaskLease lease = leases.newLease();
     Task task = (Task) leases.start(lease, () -> processor.tasks.create("ORCHESTRATION", "started"));
     lease.isResumable = true;
@@ -56,15 +56,15 @@ class TaskLeasesTest {
   }
 
   @Test
-  void claimsTasksOnlyInServicesThatRunOperations() {
+  void takesOverTasksOnlyInServicesThatRunOperations() {
     Map.of("local spin-clouddriver-5d-x", true, "rw,local spin-clouddriver-rw-5d-x", true, "ro,local host", false,
         "ro-deck host", false, "caching host", false, "local clouddriver-ro-deck-5d-x", false,
-        "local clouddriver-rome-5d-x", true).forEach((service, claims) -> {
+        "local clouddriver-rome-5d-x", true).forEach((service, takesOver) -> {
           StandardEnvironment env = new StandardEnvironment();
           env.getPropertySources().addFirst(new MapPropertySource("test",
               Map.of("spring.profiles.active", service.split(" ")[0], "HOSTNAME", service.split(" ")[1])));
           new TaskLeases(new BridgeClient(bridge.settings()), SplitService.runsOperations(env)).sync();
-          assertEquals(claims, lastSync.path("claim").asBoolean(), service);
+          assertEquals(takesOver, lastSync.path("claim").asBoolean(), service);
         });
   }
 }
