@@ -62,6 +62,10 @@ func testEveryMethod(t *testing.T, d *storetest.DB) {
 			if round == 1 && guardedMethods.MatchString(method.Name) {
 				_ = expectReportedFailures(t, proxy, method.Name, run) // The arguments may be invalid.
 			}
+			if method.Name == "MarkReturned" { // The methods that follow would reject a returned account.
+				_, err := s.ResumeAccount(t.Context(), "a")
+				must.NoError(t, err)
+			}
 		}
 	}
 	if called < 200 {
