@@ -233,7 +233,7 @@ func TestBuiltInNames_UpgradeKeepsReplacements(t *testing.T) {
 	must.NoError(t, b.Stop())
 	d.Exec(t, "DROP TABLE fairlead_claim, fairlead_builtin")
 	for _, file := range []string{"00037_name_claim.sql", "00052_claim_handover.sql"} {
-		migration, err := os.ReadFile("internal/store/migrations/" + d.Pick("", "postgres/") + file)
+		migration, err := os.ReadFile("internal/core/store/migrations/" + d.Pick("", "postgres/") + file)
 		must.NoError(t, err)
 		up, _, _ := strings.Cut(string(migration), ";\n\n-- +goose Down")
 		for statement := range strings.SplitSeq(up, ";\n") {

@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	builtInTestdata = "internal/accounts/builtin/testdata/"
+	builtInTestdata = "internal/core/accounts/builtin/testdata/"
 	// clouddriverNamespace exists in every cluster, and is not kubectl's default.
 	clouddriverNamespace = "kube-public"
 )
