@@ -1,6 +1,9 @@
 package endtoend
 
 import (
+	"archive/zip"
+	"bytes"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,14 +16,18 @@ import (
 const (
 	bridgePackages    = "github.com/fairlead/fairlead/bridge/internal/"
 	coreBridgePackage = bridgePackages + "bridgetest/corebridge"
+	optionalClasses   = "io/fairlead/clouddriver/optional/"
 )
 
-// TestDeploy_WithOnlyTheCore runs the deploys through a bridge that is built without any optional part.
+// TestDeploy_WithOnlyTheCore runs the deploys through a bridge and a plugin that contain no optional part.
 func TestDeploy_WithOnlyTheCore(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.PluginHost, Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,
 		ConfigureAgent: cacheFullManifests,
-		Programs:       map[string]string{testenv.BridgeProgram: buildCoreBridge(t)},
+		Programs: map[string]string{
+			testenv.PluginProgram: buildCorePlugin(t),
+			testenv.BridgeProgram: buildCoreBridge(t),
+		},
 	})
 	testHostDeploys(t, env, hostClient{db: openDB(t, env)}, newApplication(t, env, "storefront"))
 }
@@ -40,6 +47,37 @@ func buildCoreBridge(t *testing.T) string {
 	program := filepath.Join(t.TempDir(), "corebridge")
 	runGo(t, "build", "-ldflags=-s -w", "-o", program, coreBridgePackage)
 	return program
+}
+
+// buildCorePlugin returns the path of a copy of the plugin's jar without the classes of its optional parts.
+func buildCorePlugin(t *testing.T) string {
+	t.Helper()
+	fullPath, err := testenv.PluginJar(t.Context(), t.Output())
+	testenv.SkipIfMissing(t, "the plugin", err)
+	full, err := zip.OpenReader(fullPath)
+	must.NoError(t, err)
+	defer func() { _ = full.Close() }()
+
+	var content bytes.Buffer
+	writer := zip.NewWriter(&content)
+	omitted := 0
+	for _, file := range full.File {
+		if strings.HasPrefix(file.Name, optionalClasses) {
+			omitted++
+			continue
+		}
+		if !file.FileInfo().IsDir() {
+			must.NoError(t, writer.Copy(file))
+		}
+	}
+	must.NoError(t, writer.Close())
+	if omitted == 0 {
+		t.Fatalf("the jar has no class in %s", optionalClasses)
+	}
+
+	corePath := filepath.Join(t.TempDir(), testenv.PluginProgram)
+	must.NoError(t, os.WriteFile(corePath, content.Bytes(), 0o600))
+	return corePath
 }
 
 func runGo(t *testing.T, arguments ...string) string {
