@@ -34,7 +34,8 @@ func TestDatabaseShared_PassesOnlyIfEachClouddriverReads(t *testing.T) {
 		{cacheprobe.Result{State: cacheprobe.OtherNamespace, TableNamespace: "blue"}, Fault, Fault, `"blue"`},
 	} {
 		findings := map[string]Finding{}
-		for _, f := range run(t.Context(), targetWithReads(test.result), cacheProbeChecks()) {
+		env := newCheckInput(t.Context(), targetWithReads(test.result))
+		for _, f := range run(t.Context(), env, cacheProbeChecks()) {
 			findings[f.Check] = f
 		}
 		if f := findings["database-shared"]; f.Level != test.shared || !strings.Contains(f.Text, test.text) {

@@ -19,15 +19,22 @@ import (
 // the other rows and the SQL text.
 const packetOverheadBytes = 1 << 20
 
+// These checks also get findings from probeDatabase.
+const (
+	checkNameReachable = "database-reachable"
+	checkNameWritable  = "database-writable"
+	checkNameRights    = "database-rights"
+)
+
 func databaseChecks() []check {
 	return []check{
-		{"database-reachable", "the database is reachable", func(env *checkInput) string {
+		{checkNameReachable, "the database is reachable", func(env *checkInput) string {
 			if env.Database == nil {
 				return databaseSkipReason(env)
 			}
 			return ""
 		}, checkDatabaseReachable},
-		{"database-writable", "the database is writable", writableSkipReason, checkWritable},
+		{checkNameWritable, "the database is writable", writableSkipReason, checkWritable},
 		{"database-latency", "the database responds in time", func(env *checkInput) string {
 			return cmp.Or(bridgeSkipReason(env), databaseSkipReason(env))
 		}, checkLatency},
@@ -40,7 +47,7 @@ func databaseChecks() []check {
 			}
 			return databaseSkipReason(env)
 		}), checkCacheLag},
-		{"database-rights", "the database user has the required privileges", databaseSkipReason, checkPrivileges},
+		{checkNameRights, "the database user has the required privileges", databaseSkipReason, checkPrivileges},
 		{"database-templates", "Clouddriver's cache template tables exist", inSQLMode(func(env *checkInput) string {
 			if env.lacksSQLCache() {
 				return "Clouddriver does not use the SQL cache"

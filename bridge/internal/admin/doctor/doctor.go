@@ -5,7 +5,8 @@
 // with and without a running bridge. A running bridge provides a Target that includes its connected agents and plugin.
 // If the bridge does not start, the CLI builds a Target from the configuration file.
 //
-// The same checks produce the list of problems behind "fairlead status", the console and the metrics; see Problems.
+// Problems returns the list behind "fairlead status", the console and the metrics. Extend turns that list into the
+// report of "fairlead doctor": it adds entries, and never changes or removes one.
 //
 // The package keeps its path, because released function signatures contain its types.
 package doctor
@@ -48,8 +49,10 @@ type Target struct {
 	// CacheMode and DatabaseLocation replace the settings in Config for a bridge that runs elsewhere.
 	CacheMode        string
 	DatabaseLocation dsn.Location
-	// Database is the configured database.
+	// Database is the configured database. A running bridge provides its last known state.
 	Database Database
+	// DatabaseProbe tests the privileges on a scratch table. It is for a running bridge, whose Database cannot.
+	DatabaseProbe Database
 	// DatabaseAddress identifies the database in messages.
 	DatabaseAddress string
 	// DatabaseLatency is the sustained round-trip time, and WriteFailures has the recent errors of a running bridge.
@@ -138,24 +141,60 @@ type checkInput struct {
 	dbErr  error
 }
 
-// Run runs all checks and returns the findings, the most severe first.
-func Run(ctx context.Context, target *Target) []Finding { return run(ctx, target, allChecks()) }
+// Run runs all checks and returns the findings, the most severe first. It is for callers without a list of problems,
+// such as the CLI. A running bridge calls Extend.
+func Run(ctx context.Context, target *Target) []Finding {
+	env := newCheckInput(ctx, target)
+	return Merge(runContinuous(ctx, env), runOnDemand(ctx, env))
+}
 
-// Problems returns the findings that are problems, the most severe first. It omits the checks that do I/O or need
-// Clouddriver's profiles. target.Database must respond from memory.
+// Problems returns the list of problems: the errors and warnings of the continuous checks, the most severe first.
+// target.Database must respond from memory.
 func Problems(target *Target) []Finding {
-	list := slices.DeleteFunc(run(context.Background(), target, continuousChecks()),
+	ctx := context.Background()
+	list := slices.DeleteFunc(runContinuous(ctx, newCheckInput(ctx, target)),
 		func(f Finding) bool { return !f.IsProblem() })
 	for i, f := range list {
 		list[i].Code = cmp.Or(f.ProblemCode, releasedProblemCode(f.Check), f.Code, reasoncode.Unknown)
 	}
+	SortBySeverity(list)
 	return list
 }
+
+// Extend returns the doctor's report for a list of problems: every problem as it is, the notes and the passed and
+// skipped results of the continuous checks, and the findings of the on-demand checks. The continuous checks add no
+// problem here, so the doctor cannot reach another diagnosis than the status.
+func Extend(ctx context.Context, problems []Finding, target *Target) []Finding {
+	env := newCheckInput(ctx, target)
+	otherResults := slices.DeleteFunc(runContinuous(ctx, env), Finding.IsProblem)
+	return Merge(Merge(problems, otherResults), runOnDemand(ctx, env))
+}
+
+// Merge returns the findings of both lists, the most severe first. It keeps every error and warning. If a check has an
+// error or a warning in one list, Merge omits the other list's claim that the check has passed or was skipped.
+func Merge(first, second []Finding) []Finding {
+	merged := slices.Concat(withoutContradictions(first, second), withoutContradictions(second, first))
+	SortBySeverity(merged)
+	return merged
+}
+
+func withoutContradictions(list, others []Finding) []Finding {
+	hasFailed := map[string]bool{}
+	for _, f := range others {
+		if !isPassedOrSkipped(f) {
+			hasFailed[f.Check] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(list),
+		func(f Finding) bool { return isPassedOrSkipped(f) && hasFailed[f.Check] })
+}
+
+func isPassedOrSkipped(f Finding) bool { return f.Level == OK || f.Level == Skipped }
 
 // releasedProblemCode returns the code that the status has for every finding of a check, or "".
 func releasedProblemCode(check string) reasoncode.Code {
 	switch check {
-	case "database-reachable":
+	case checkNameReachable:
 		return reasoncode.DatabaseUnavailable
 	case "cache-mode", "database-templates", "database-namespace", "database-shared":
 		return reasoncode.CacheUnavailable
@@ -165,14 +204,29 @@ func releasedProblemCode(check string) reasoncode.Code {
 	return ""
 }
 
-func run(ctx context.Context, target *Target, checks []check) []Finding {
+func newCheckInput(ctx context.Context, target *Target) *checkInput {
 	env := &checkInput{Target: target}
 	if target.Database != nil {
-		dbCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
-		env.dbInfo, env.dbErr = target.Database.Diagnose(dbCtx)
-		cancel()
+		ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
+		defer cancel()
+		env.dbInfo, env.dbErr = target.Database.Diagnose(ctx)
 	}
-	var all []Finding
+	return env
+}
+
+func runContinuous(ctx context.Context, env *checkInput) []Finding {
+	findings := run(ctx, env, continuousChecks())
+	for _, f := range env.Reports {
+		findings = addReport(findings, f)
+	}
+	return findings
+}
+
+func runOnDemand(ctx context.Context, env *checkInput) []Finding {
+	return append(probeDatabase(ctx, env), run(ctx, env, onDemandChecks())...)
+}
+
+func run(ctx context.Context, env *checkInput, checks []check) (all []Finding) {
 	for _, c := range checks {
 		if reason := c.skipReason(env); reason != "" {
 			all = append(all, Finding{Check: c.name, Level: Skipped, Text: reason, Code: skipCode(reason)})
@@ -188,10 +242,6 @@ func run(ctx context.Context, target *Target, checks []check) []Finding {
 		}
 		all = append(all, findings...)
 	}
-	for _, f := range target.Reports {
-		all = Add(all, f)
-	}
-	SortBySeverity(all)
 	return all
 }
 
@@ -210,9 +260,9 @@ func continuousChecks() []check {
 		serviceProbeChecks(), dialectChecks(), groupChecks(), headerChecks(), tokenChecks(), returnChecks())
 }
 
-func allChecks() []check {
-	return slices.Concat(continuousChecks(), replacementChecks(), spinnakerChecks(), cacheFieldChecks(),
-		endpointChecks())
+// onDemandChecks returns the checks that do I/O, need Clouddriver's profiles or only give advice.
+func onDemandChecks() []check {
+	return slices.Concat(replacementChecks(), spinnakerChecks(), cacheFieldChecks(), endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

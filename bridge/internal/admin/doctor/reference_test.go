@@ -43,7 +43,7 @@ and stores nothing. For example, ~clouddriver-tasks~ fails if Clouddriver's Redi
 
 func TestReference_ListsEveryCheck(t *testing.T) {
 	// The callers of Run add these findings.
-	checks := append(allChecks(),
+	checks := append(slices.Concat(continuousChecks(), onDemandChecks()),
 		check{name: "configuration", successMessage: "the file in --config is valid"},
 		check{name: "database-ca", successMessage: "database.caFile has a CA bundle"},
 		check{name: "database-dsn", successMessage: "database.dsn is valid"},

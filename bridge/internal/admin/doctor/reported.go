@@ -43,9 +43,8 @@ func bridgeSkipReason(env *checkInput) string {
 	return ""
 }
 
-// Add appends a problem to findings, and removes any result that says that its check has passed or was skipped.
-func Add(findings []Finding, p Finding) []Finding {
-	return append(slices.DeleteFunc(findings, func(f Finding) bool {
-		return f.Check == p.Check && (f.Level == OK || f.Level == Skipped)
-	}), p)
+// addReport appends a component's finding, which replaces the result that its check has passed or was skipped.
+func addReport(findings []Finding, report Finding) []Finding {
+	isReplaced := func(f Finding) bool { return f.Check == report.Check && isPassedOrSkipped(f) }
+	return append(slices.DeleteFunc(findings, isReplaced), report)
 }

@@ -27,7 +27,7 @@ func TestServiceProbes_PassOnlyIfEachClouddriverWorks(t *testing.T) {
 		target.Plugin.TaskRepositories = results
 		target.Plugin.WebServers = results
 		findings := map[string]Finding{}
-		for _, f := range run(t.Context(), target, serviceProbeChecks()) {
+		for _, f := range run(t.Context(), newCheckInput(t.Context(), target), serviceProbeChecks()) {
 			findings[f.Check] = f
 		}
 

@@ -70,14 +70,32 @@ func (m *Monitor) CheckDatabase(ctx context.Context) bool {
 
 // WatchDatabase records the state of the database until ctx ends.
 func (m *Monitor) WatchDatabase(ctx context.Context) error {
-	var state databaseState
 	for range wake.NowAndEvery(ctx, pingInterval) {
-		if m.ping(ctx, &state); state.pingErr == nil {
-			m.inspect(ctx, &state)
-		}
-		m.database.Store(new(state))
+		m.updateDatabase(ctx, inspectInterval)
 	}
 	return nil
+}
+
+// RefreshDatabase records the state of the database now, instead of at the next interval.
+func (m *Monitor) RefreshDatabase(ctx context.Context) {
+	// Each query has a timeout. A caller that gives up must not count as a failure of the database.
+	m.updateDatabase(context.WithoutCancel(ctx), 0)
+}
+
+// updateDatabase pings the database, and inspects it if the diagnostics are older than maxAge.
+func (m *Monitor) updateDatabase(ctx context.Context, maxAge time.Duration) {
+	m.updateMu.Lock()
+	defer m.updateMu.Unlock()
+	var state databaseState
+	if previous := m.database.Load(); previous != nil {
+		state = *previous
+	}
+
+	m.ping(ctx, &state)
+	if state.pingErr == nil {
+		m.inspect(ctx, &state, maxAge)
+	}
+	m.database.Store(&state)
 }
 
 func (m *Monitor) ping(ctx context.Context, state *databaseState) {
@@ -99,7 +117,7 @@ func (m *Monitor) ping(ctx context.Context, state *databaseState) {
 }
 
 // inspect updates the diagnostics when they are due, and more often while they show that nothing can be written.
-func (m *Monitor) inspect(ctx context.Context, state *databaseState) {
+func (m *Monitor) inspect(ctx context.Context, state *databaseState, maxAge time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	failures := m.opts.Store.WriteFailures()
@@ -115,7 +133,7 @@ func (m *Monitor) inspect(ctx context.Context, state *databaseState) {
 		}
 	}
 	isBlocked := state.diagnostics.ReadOnly || state.diagnostics.Templates != nil && !m.opts.Config.Cache.IsPolling()
-	if time.Since(state.inspectedAt) < inspectInterval && !isBlocked {
+	if time.Since(state.inspectedAt) < maxAge && !isBlocked {
 		return
 	}
 	diagnostics, err := m.opts.Store.Inspect(ctx)

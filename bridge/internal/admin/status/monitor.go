@@ -54,7 +54,8 @@ type Options struct {
 // Monitor tracks the readiness and the problems of a bridge. It is safe for concurrent use.
 type Monitor struct {
 	opts Options
-	// database is nil before the first ping.
+	// updateMu serializes the updates of database, which is nil before the first ping.
+	updateMu      sync.Mutex
 	database      atomic.Pointer[databaseState]
 	fleetProblems atomic.Pointer[[]problem.Finding]
 	// remotePluginSeenAt is when another bridge last had a plugin, in Unix nanoseconds.

@@ -46,7 +46,7 @@ func (m *Monitor) PeerReport() []problem.Finding {
 // startupGracePeriod is how long a bridge may take to start before other bridges list that as a problem.
 const startupGracePeriod = 45 * time.Second
 
-// WithRemoteProblems appends the problems of other bridges to this bridge's findings. It omits those that are already
+// WithRemoteProblems appends the problems of other bridges to this bridge's problems. It omits those that are already
 // listed, such as a problem with the shared database.
 func (m *Monitor) WithRemoteProblems(local []problem.Finding) []problem.Finding {
 	return mergeReports(local, m.opts.Peers.RemoteProblems())
@@ -71,7 +71,7 @@ func mergeReports(local []problem.Finding, reports map[string][]problem.Finding)
 			if f.Check != "peers" { // That check names both bridges.
 				f.Text = "bridge " + bridge + ": " + f.Text
 			}
-			list = doctor.Add(list, f)
+			list = append(list, f)
 		}
 	}
 	doctor.SortBySeverity(list)

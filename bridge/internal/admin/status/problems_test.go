@@ -11,7 +11,7 @@ func TestMergeReports_ListsSharedCauseOnce(t *testing.T) {
 	fault := func(check, text string) problem.Finding {
 		return problem.Finding{Check: check, Level: problem.Fault, Text: text}
 	}
-	got := mergeReports([]problem.Finding{pluginIsConnected(), fault("database-reachable", "reset")},
+	got := mergeReports([]problem.Finding{fault("database-reachable", "reset")},
 		map[string][]problem.Finding{
 			"b": {fault("database-reachable", "refused"), fault("plugin-loaded", "gone")},
 			"c": {pluginIsConnected(), fault("metrics", "in use")},

@@ -43,8 +43,8 @@ type Finding struct {
 	Summary string
 	// Code is the reason for the result. A check that passed or was skipped can leave it empty.
 	Code reasoncode.Code
-	// ProblemCode replaces Code in the list of problems. It is set where status and doctor have released different
-	// codes for one condition.
+	// ProblemCode replaces Code in the list of problems, and thus in the doctor of a running bridge. It is set where
+	// "fairlead doctor --config" has released another code for the condition.
 	ProblemCode reasoncode.Code
 	// IsNote marks a finding that is not a problem: advice, an intentional state, or a restart that is still on time.
 	// Only the doctor shows notes.

@@ -243,9 +243,9 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 	if address != "" {
 		local.AgentEndpoint = &doctor.Endpoint{Address: address, CAPin: response.GetCaPin()}
 	}
-	findings := doctor.Run(ctx, local)
+	var reported []doctor.Finding
 	for _, f := range response.GetFindings() {
-		findings = append(findings, problem.FromProto(f))
+		reported = append(reported, problem.FromProto(f))
 	}
-	return findings, local.CacheMode, nil
+	return doctor.Merge(doctor.Run(ctx, local), reported), local.CacheMode, nil
 }

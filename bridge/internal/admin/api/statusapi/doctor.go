@@ -13,18 +13,44 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// diagnose runs all checks: those behind the list of problems, and those that are expensive or only give advice.
+// diagnose returns the list of problems, extended by the checks that are expensive or only give advice.
 func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
-	scanCtx, cancel := context.WithTimeout(ctx, doctorScanTimeout)
-	defer cancel()
-	scanErr := errDatabaseUnavailable
-	if s.Monitor.IsDatabaseUp() {
-		scanErr = s.Manifests.Scan(scanCtx)
-	}
-	target := s.Monitor.Target()
-	target.Database = s.Store
-	if s.addFleet(ctx, target, s.Store.Tokens); target.Groups != nil {
+	// A fresh observation goes into the state that the status reads, so that both report it.
+	s.Monitor.RefreshDatabase(ctx)
+	scanErr := s.scanManifests(ctx)
+
+	bridge := s.Monitor.Target()
+	fleet := s.fleetTarget(ctx)
+	problems := s.allProblems(ctx, doctor.Problems(bridge), fleet)
+
+	target := s.doctorTarget(ctx, bridge, fleet)
+	if target.Groups != nil {
 		target.Groups.ManifestsErr = scanErr
+	}
+	return doctor.Merge(doctor.Extend(ctx, problems, target), s.checkSSO(ctx))
+}
+
+func (s *StatusHandler) scanManifests(ctx context.Context) error {
+	if !s.Monitor.IsDatabaseUp() {
+		return errDatabaseUnavailable
+	}
+	ctx, cancel := context.WithTimeout(ctx, doctorScanTimeout)
+	defer cancel()
+	return s.Manifests.Scan(ctx)
+}
+
+// doctorTarget combines the targets of the status, and adds the input of notes and on-demand checks.
+func (s *StatusHandler) doctorTarget(ctx context.Context, bridge, fleet *doctor.Target) *doctor.Target {
+	target := *bridge
+	target.Accounts = fleet.Accounts
+	target.Groups = fleet.Groups
+	target.DelayedReturns = fleet.DelayedReturns
+
+	tokensCtx, cancel := context.WithTimeout(ctx, fleetCheckTimeout)
+	defer cancel()
+	target.Tokens = s.listTokens(tokensCtx, s.Store.Tokens)
+	if s.Monitor.IsDatabaseUp() {
+		target.DatabaseProbe = s.Store
 	}
 	if target.AccountsHeader == nil {
 		target.AccountsHeader = doctor.NewAccountsHeader(s.Plugin.AccountNames(), nil)
@@ -38,9 +64,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 	if address := s.Trust.AgentsAddress(); address != "" {
 		target.AgentEndpoint = &doctor.Endpoint{Address: address, CAPin: s.Trust.PresentedPin()}
 	}
-	findings := s.addSSOFinding(ctx, s.Monitor.WithRemoteProblems(doctor.Run(ctx, target)))
-	doctor.SortBySeverity(findings)
-	return findings
+	return &target
 }
 
 // Diagnose runs the doctor's checks and returns their findings.

@@ -3,6 +3,7 @@ package statusapi
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -44,33 +45,44 @@ func (s *StatusHandler) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(interval):
-			s.fleetProblems(ctx)
+			s.fleetProblems(ctx, s.fleetTarget(ctx))
 		}
 	}
 }
 
-// fleetProblems returns the problems of the accounts, groups and tokens that the caller can see. A complete result
-// also goes to the monitor, so that the metrics and the probes are never older than the last status.
-func (s *StatusHandler) fleetProblems(ctx context.Context) []problem.Finding {
-	target := &doctor.Target{Now: time.Now()}
-	s.addFleet(ctx, target, s.loadRejectedTokens)
-	list := doctor.Problems(target)
+// allProblems returns the list of problems as the caller may see it. own has the problems of this bridge. The status
+// and the doctor both start from this list.
+func (s *StatusHandler) allProblems(ctx context.Context, own []problem.Finding,
+	fleet *doctor.Target) []problem.Finding {
+	local := slices.Concat(own, s.fleetProblems(ctx, fleet))
+	if visibility := admin.VisibilityFromContext(ctx); visibility.IsLimited() {
+		return s.Monitor.WithRemoteTeamProblems(local, visibility.Includes)
+	}
+	return s.Monitor.WithRemoteProblems(local)
+}
+
+// fleetProblems returns the problems of a fleetTarget. A complete result also goes to the monitor, so that the metrics
+// and the probes are never older than the last status.
+func (s *StatusHandler) fleetProblems(ctx context.Context, fleet *doctor.Target) []problem.Finding {
+	list := doctor.Problems(fleet)
 	if !admin.VisibilityFromContext(ctx).IsLimited() && ctx.Err() == nil {
 		s.Monitor.SetFleetProblems(list)
 	}
 	return list
 }
 
-// addFleet adds the accounts, groups and tokens that the caller can see to target.
-func (s *StatusHandler) addFleet(ctx context.Context, target *doctor.Target, loadTokens tokenLoader) {
+// fleetTarget returns the accounts, groups and tokens that the caller can see.
+func (s *StatusHandler) fleetTarget(ctx context.Context) *doctor.Target {
 	ctx, cancel := context.WithTimeout(ctx, fleetCheckTimeout)
 	defer cancel()
+	target := &doctor.Target{Now: time.Now()}
 	var reads sync.WaitGroup
 	reads.Go(func() { target.Accounts = s.listAccounts(ctx) })
 	reads.Go(func() { target.Groups = s.checkGroups(ctx) })
-	target.Tokens = s.listTokens(ctx, loadTokens)
+	target.Tokens = s.listTokens(ctx, s.loadRejectedTokens)
 	target.DelayedReturns = s.Registry.DelayedReturns(target.Now, admin.VisibilityFromContext(ctx).Includes)
 	reads.Wait()
+	return target
 }
 
 type tokenLoader func(context.Context) ([]store.Token, error)

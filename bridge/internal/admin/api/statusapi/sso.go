@@ -12,12 +12,12 @@ import (
 // ssoCheckTimeout leaves time for the other checks if the identity provider does not respond.
 const ssoCheckTimeout = 5 * time.Second
 
-// addSSOFinding checks the identity provider, if single sign-on is enabled. A failure is only a warning, because
+// checkSSO checks the identity provider, if single sign-on is enabled. A failure is only a warning, because
 // deploys and tokens keep working.
-func (s *StatusHandler) addSSOFinding(ctx context.Context, findings []doctor.Finding) []doctor.Finding {
+func (s *StatusHandler) checkSSO(ctx context.Context) []doctor.Finding {
 	client := s.Trust.SSOClient()
 	if client == nil {
-		return findings
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, ssoCheckTimeout)
 	defer cancel()
@@ -28,5 +28,5 @@ func (s *StatusHandler) addSSOFinding(ctx context.Context, findings []doctor.Fin
 		finding.Code = reasoncode.RequestFailed
 		finding.Fix = "check admin.sso, the issuer and caFile in admin.oidc, and the bridge's network access to the provider"
 	}
-	return append(findings, finding)
+	return []doctor.Finding{finding}
 }

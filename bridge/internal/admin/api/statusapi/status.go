@@ -5,7 +5,6 @@ package statusapi
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -82,18 +81,16 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
 		response.FiatEnabled = selfCheck.FiatEnabled
 	}
-	own, all := s.Monitor.BridgeProblems(), s.fleetProblems(ctx)
+	own := s.Monitor.BridgeProblems()
 	if visibility.IsLimited() {
 		own = problem.ForTeam(own, visibility.Includes)
-		all = s.Monitor.WithRemoteTeamProblems(slices.Concat(own, all), visibility.Includes)
 	} else {
-		all = s.Monitor.WithRemoteProblems(slices.Concat(own, all))
 		keys := s.Keyring.KeyIDs()
 		response.SealingKey, response.FormerKeys = keys[len(keys)-1], keys[:len(keys)-1]
 		response.RowsWritten, response.LinksWritten = s.Cache.CommittedTotals()
 		response.Operations = s.Runner.Count()
 	}
-	for _, f := range all {
+	for _, f := range s.allProblems(ctx, own, s.fleetTarget(ctx)) {
 		response.Findings = append(response.Findings, f.ToProto())
 		response.Problems = append(response.Problems, f.String())
 		response.ProblemCodes = append(response.ProblemCodes, string(f.Code))
