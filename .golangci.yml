@@ -50,7 +50,7 @@ linters:
             - "!$test"
           list-mode: lax
           allow:
-            - github.com/fairlead/fairlead/bridge/internal/core/accounts/accounthealth$
+            - github.com/fairlead/fairlead/bridge/internal/admin/accounthealth$
             - github.com/fairlead/fairlead/bridge/internal/admin/adminclient$
             - github.com/fairlead/fairlead/bridge/internal/admin$
             - github.com/fairlead/fairlead/bridge/internal/admin/apierror$

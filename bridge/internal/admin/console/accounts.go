@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/accounthealth"
 	"github.com/fairlead/fairlead/internal/accessreport"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"

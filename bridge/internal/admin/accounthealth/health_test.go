@@ -3,7 +3,7 @@ package accounthealth_test
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
