@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/admin/agentupgrade"
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/statusapi"
 	"github.com/fairlead/fairlead/bridge/internal/admin/inventory"
@@ -17,11 +18,12 @@ type adminPart struct {
 	groups     groupPart
 	migrations *migrationPart
 
-	inventoryIndex *inventory.Index
-	agentUpgrader  *agentupgrade.Upgrader
-	statusMonitor  *status.Monitor
-	statusAPI      *statusapi.StatusHandler
-	metricsServer  *metrics.Server
+	inventoryIndex  *inventory.Index
+	agentUpgrader   *agentupgrade.Upgrader
+	accountObserver *accounthealth.Observer
+	statusMonitor   *status.Monitor
+	statusAPI       *statusapi.StatusHandler
+	metricsServer   *metrics.Server
 }
 
 // attachAdmin creates the admin and metrics endpoints, and attaches them to the core.

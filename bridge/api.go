@@ -102,15 +102,14 @@ func (a *adminPart) newServer() (*admin.Server, error) {
 		AgentsAddress:         a.Trust.AgentsAddress(),
 		Registry:              a.Registry,
 		DynamicAccounts:       a.DynamicAccounts,
-		Rejections:            a.Rejections,
+		Observer:              a.accountObserver,
 		TeamTokenPatterns:     a.Trust.Tokens().TeamTokenPatterns,
 		Retention:             a.Registry.Retention,
 		Lockouts:              a.Trust.Tokens().Lockouts,
-		IsBuiltIn:             a.Registry.BuiltIn().IsReported,
 		KindSyncStatus:        a.Sessions.KindStatus,
 		QueryPeerKindStatus:   a.Peers.Kinds,
 		Repairs:               a.RestoreDetector.RepairsOf,
-		Epochs:                a.Store.AccountEpochs,
+		Fences:                a.Store.ChangedFences,
 		CannotPublishSessions: a.Directory.CannotPublish,
 		CanRollBackCA:         a.Trust.CanRollBackCA,
 		PollProblem:           a.Polls.AccountProblem,
@@ -118,7 +117,7 @@ func (a *adminPart) newServer() (*admin.Server, error) {
 		Log:                   a.Log,
 	}
 	replacements := &accountsapi.ReplacementHandler{Registry: a.Registry, Handover: a.migrations.handover}
-	a.statusAPI = a.newStatusAPI(accountsAPI.WithoutCacheDetails())
+	a.statusAPI = a.newStatusAPI(accountsAPI)
 	handlers := adminHandlers{
 		Auditor:       audit,
 		StatusHandler: a.statusAPI,
@@ -230,7 +229,7 @@ func (a *adminPart) consoleSSOClient() *sso.Client {
 }
 
 // newStatusAPI creates the admin API handlers that return the status of this bridge.
-func (a *adminPart) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.StatusHandler {
+func (a *adminPart) newStatusAPI(accounts statusapi.AccountObserver) *statusapi.StatusHandler {
 	return &statusapi.StatusHandler{
 		Config:    a.Config,
 		Version:   a.Version,
@@ -259,8 +258,7 @@ func (a *adminPart) newStatusAPI(accountLister statusapi.AccountLister) *statusa
 		Groups:        a.groups.Groups,
 		GroupRegistry: a.groups.definitions,
 		Plugin:        a.Plugin,
-		Polls:         a.Polls,
-		AccountLister: accountLister,
+		Accounts:      accounts,
 		Log:           a.Log,
 	}
 }

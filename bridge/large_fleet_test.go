@@ -65,7 +65,7 @@ func seedLargeFleet(b *testing.B, d *storetest.DB) {
 	})
 }
 
-// BenchmarkLargeFleet measures the admin API's lists and the console's pages. All accounts are in one group.
+// BenchmarkLargeFleet measures the admin API's lists, a scrape and the console's pages. All accounts are in one group.
 func BenchmarkLargeFleet(b *testing.B) {
 	d := storetest.Migrated(b)
 	seedLargeFleet(b, d)
@@ -105,6 +105,14 @@ func BenchmarkLargeFleet(b *testing.B) {
 	for _, name := range []string{"GetStatus", "Diagnose", "ListAccounts", "ListAgents", "ListTokens"} {
 		b.Run(name, func(b *testing.B) { measure(b, http.MethodPost, "/fairlead.admin.v1.AdminService/"+name) })
 	}
+	b.Run("metrics", func(b *testing.B) {
+		b.ReportAllocs()
+		for range b.N {
+			if code, _ := bridge.Get("http://" + cfg.Metrics.Address + "/metrics"); code != http.StatusOK {
+				b.Fatalf("got the status %d", code)
+			}
+		}
+	})
 	for _, page := range []string{"", "accounts", "accounts/cluster-1-1", "agents", "tokens", "groups/fleet"} {
 		b.Run("console/"+page, func(b *testing.B) { measure(b, http.MethodGet, "/console/"+page) })
 	}

@@ -35,6 +35,8 @@ func buildsFindings(path string, source []byte) bool {
 	switch filepath.Base(filepath.Dir(path)) {
 	case "doctor":
 		return true
+	case "accounthealth": // list_failures.go parses a released format.
+		return filepath.Base(path) != "list_failures.go"
 	case "problem": // Finding.String has a released format.
 		return false
 	case "configcmd": // Its findings are the rows of a table of settings.

@@ -25,9 +25,11 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/unreachable"
@@ -422,8 +424,9 @@ func (d *fakeDiagnoseServer) Diagnose(ctx context.Context,
 	target := &doctor.Target{Plugin: &d.plugin, Now: time.Now()}
 	for _, name := range slices.Sorted(maps.Keys(d.accounts)) {
 		target.Accounts = cmp.Or(target.Accounts, &doctor.AccountsStatus{})
-		target.Accounts.List = append(target.Accounts.List,
-			&adminv1.Account{Name: name, State: "connected", Problem: d.accounts[name]})
+		result := accounthealth.Evaluate(accounthealth.Observation{Name: name, Registered: &accounts.Account{
+			OtherBridges: []string{"other"}, Facts: &linkv1.Facts{Problem: d.accounts[name]}}})
+		target.Accounts.List = append(target.Accounts.List, doctor.NewAccount(&result))
 	}
 	for _, f := range doctor.Run(ctx, target) {
 		response.Findings = append(response.Findings, &adminv1.Finding{Check: f.Check, Level: string(f.Level),

@@ -40,7 +40,7 @@ func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
 			!strings.Contains(out, "declared by agent agent-1 but rejected: ") {
 			t.Error(out)
 		}
-		if out, _ := runCLI(t, "account show stranger"+bridgeFlags); !strings.Contains(out, "error  refused (since ") ||
+		if out, _ := runCLI(t, "account show stranger"+bridgeFlags); !strings.Contains(out, "warning  refused (") ||
 			!strings.Contains(out, "remove the account from kubernetes.accounts") {
 			t.Error(out)
 		}

@@ -1,4 +1,8 @@
-// Package accounthealth classifies accounts for the admin API, the CLI and the console, so that all three agree.
+// Package accounthealth decides the health and the findings of an account.
+//
+// Evaluate is the only function that does so. The admin API, the status, the doctor, the console and the metrics only
+// filter and aggregate its Result, so they agree. An Observer collects its input. The functions that take an
+// adminv1.Account read a Result back from the API, for the CLI and the console.
 //
 // Health reports whether an account works. ConnectionStatus reports only whether an agent serves it: an account whose
 // credentials are rejected is connected and degraded. An unknown state is never healthy.
@@ -76,12 +80,8 @@ func ForAccount(a *adminv1.Account) Health {
 			return Degraded
 		}
 		return Paused
-	case "released", "inactive", "to_deactivate", "deactivating", "deleting":
-		return Paused
-	case "delete_failed":
-		return Degraded
 	}
-	return Disconnected
+	return healthWithoutAgent(State(a.GetState()))
 }
 
 // IsReconnecting reports whether a stale account is probably only between two sessions.

@@ -64,8 +64,8 @@ func (c *Console) handleAccount(req *pageRequest) error {
 	}
 	p := accountPage{Account: r.GetAccount(), CanFreeze: req.user.CanManage(name),
 		CanViewApplications: req.user.Role != identity.RoleAccountManager || req.user.Allows(name)}
-	p.Account.Findings = r.GetFindings()
-	p.Findings = accountFindings(p.Account)
+	p.Findings = r.GetFindings()
+	p.Account.Findings = p.Findings
 	var problems *adminv1.ListGroupProblemsResponse
 	var applications *adminv1.ListApplicationHealthResponse
 	p.parseDeclaration(r.GetDeclaration())

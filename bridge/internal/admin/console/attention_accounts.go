@@ -75,26 +75,9 @@ func foldAccounts(accounts []*adminv1.Account, state string) (items []attentionI
 func accountItem(a *adminv1.Account) attentionItem {
 	status := healthStatus(ownHealth(a)) // Applications have their own section.
 	item := attentionItem{Key: a.GetName(), Title: a.GetName(), URL: pagePath("accounts", a.GetName()),
-		State: status.Label, CSSClass: status.CSSClass, Since: healthChangedAt(a), Findings: accountFindings(a)}
+		State: status.Label, CSSClass: status.CSSClass, Since: healthChangedAt(a), Findings: ownFindings(a)}
 	item.Findings = item.Findings[:min(len(item.Findings), 2)] // The account's page has the rest.
 	return item
-}
-
-// accountFindings returns why an account's agent or cache is not healthy. Unlike Account.Findings, the result is never
-// empty for such an account.
-func accountFindings(a *adminv1.Account) []*adminv1.Finding {
-	health, findings := accounthealth.ForAccount(a), ownFindings(a)
-	isFreeze := func(f *adminv1.Finding) bool { return f.GetCheck() == "frozen" }
-	if freeze := a.GetFreeze(); health == accounthealth.Frozen && !slices.ContainsFunc(findings, isFreeze) {
-		text := "changes are rejected until " + freeze.GetUntil().AsTime().Format("2006-01-02 15:04 UTC") +
-			" (frozen by " + freeze.GetActor() + ": " + freeze.GetReason() + ")"
-		return append(newFinding("fair", text, ""), findings...)
-	}
-	if len(findings) == 0 && health != accounthealth.Healthy {
-		return newFinding(healthColor(health),
-			"no agent serves the account (state: "+strings.ToLower(stateLabel(a.GetState()))+")", "")
-	}
-	return findings
 }
 
 // accountCause returns a key that is equal for accounts whose first finding has the same cause. The text of a finding

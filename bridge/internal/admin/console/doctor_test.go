@@ -50,8 +50,11 @@ func TestDoctor_ReportsFailingPollsOnce(t *testing.T) {
 			[]string{"polls fail for account prod", "check the API server"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			failPoll(t, test.failure).expectGet("/console/doctor", http.StatusOK,
-				append(test.texts, "!fairlead account show")...)
+			operator := failPoll(t, test.failure)
+			operator.expectGet("/console/doctor", http.StatusOK, test.texts...)
+			if _, page := operator.get("/console/doctor"); strings.Count(page, "views are") != 1 {
+				t.Errorf("want one entry for the polls in\n%s", page)
+			}
 		})
 	}
 }

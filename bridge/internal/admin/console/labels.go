@@ -201,7 +201,7 @@ func ownProblemSummary(a *adminv1.Account) string {
 	if accounthealth.ForAccount(a) == accounthealth.Frozen {
 		return "changes are frozen: " + a.GetFreeze().GetReason()
 	}
-	findings := accountFindings(a)
+	findings := ownFindings(a)
 	if len(findings) == 0 {
 		return ""
 	}

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-// The text of a cause has one of these placeholders, for "a, b" or for "accounts a, b".
-const namesPlaceholder, accountsPlaceholder = "{names}", "{accounts}"
+// The text of a cause has one of these placeholders.
+const namesPlaceholder, accountsPlaceholder = accounthealth.NamesPlaceholder, accounthealth.AccountsPlaceholder
 
 // accountCauses merges the equal findings of different accounts. The zero value is empty.
 type accountCauses struct {
@@ -23,10 +24,10 @@ type accountCauses struct {
 
 // causeKey has neither a fix nor a command, because both can name their account.
 type causeKey struct {
-	level             Level
-	code, problemCode reasoncode.Code
-	isNote            bool
-	text              string
+	level  Level
+	code   reasoncode.Code
+	isNote bool
+	text   string
 }
 
 type accountCause struct {
@@ -39,12 +40,12 @@ func (c *accountCauses) add(account string, f Finding) {
 		c.byKey = map[causeKey]*accountCause{}
 		c.countByCode = map[causeKey]int{}
 	}
-	code := causeKey{level: f.Level, code: f.Code, problemCode: f.ProblemCode, isNote: f.IsNote}
+	code := causeKey{level: f.Level, code: f.Code, isNote: f.IsNote}
 	key := code
 	key.text = f.Text
 	if c.byKey[key] == nil && c.countByCode[code] >= maxCausesPerCode {
 		key = code
-		f.Text = fmt.Sprintf("other accounts with the reason %s: %s", cmp.Or(f.ProblemCode, f.Code), namesPlaceholder)
+		f.Text = fmt.Sprintf("other accounts with the reason %s: %s", f.Code, namesPlaceholder)
 		f.Fix = "list the accounts to see their problems"
 		f.Command = "fairlead account list"
 	}
@@ -55,7 +56,11 @@ func (c *accountCauses) add(account string, f Finding) {
 		c.list = append(c.list, c.byKey[key])
 		c.countByCode[code]++
 	}
-	c.byKey[key].names = append(c.byKey[key].names, account)
+	cause := c.byKey[key]
+	isListed := len(cause.names) > 0 && cause.names[len(cause.names)-1] == account
+	if !isListed {
+		cause.names = append(cause.names, account)
+	}
 }
 
 // findings returns one finding for each cause, with the fix of its first account.

@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/polls"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestPluginLoaded_ShowsRecentDisconnect(t *testing.T) {
@@ -61,15 +62,38 @@ func TestPluginLoaded_AdvisesWaitingOnlyDuringNormalStart(t *testing.T) {
 	}
 }
 
+// evaluate returns the status of accounts.
+func evaluate(observations ...accounthealth.Observation) *AccountsStatus {
+	status := &AccountsStatus{}
+	for _, o := range observations {
+		o.Now = time.Now()
+		result := accounthealth.Evaluate(o)
+		status.List = append(status.List, NewAccount(&result))
+	}
+	return status
+}
+
+// connected returns an account whose agent reports a problem, unless text is empty.
+func connected(name, code, text string) accounthealth.Observation {
+	return accounthealth.Observation{Name: name, Registered: &accounts.Account{OtherBridges: []string{"other"},
+		Facts: &linkv1.Facts{Problem: text, ProblemCode: code}}}
+}
+
+func disconnected(name string, lastSeen time.Time) accounthealth.Observation {
+	return accounthealth.Observation{Name: name, Registered: &accounts.Account{LastSeen: lastSeen}}
+}
+
 func TestAccountsWork_ReportsFailedListAndFailingPolls(t *testing.T) {
+	failingPolls := connected("a", "", "")
+	failingPolls.Poll = polls.AccountProblem{Text: "polls fail: timeout", Summary: "polls fail for", Reason: "timeout",
+		Fix: "retry", IsOutdated: true}
 	for want, test := range map[Level]struct {
 		target Target
 		text   string
 	}{
 		Warning: {Target{Accounts: &AccountsStatus{Error: "accounts are not loaded yet"}},
 			"accounts are not loaded yet"},
-		Fault: {Target{Accounts: &AccountsStatus{
-			PollProblems: []polls.Problem{{Text: "polls fail for a", Fix: "retry"}}}}, "polls fail for a"},
+		Fault: {Target{Accounts: evaluate(failingPolls)}, "polls fail for account a: timeout"},
 	} {
 		findings := Run(t.Context(), &test.target)
 		f := findings[slices.IndexFunc(findings, func(f Finding) bool { return f.Check == "accounts-work" })]
@@ -83,7 +107,12 @@ func TestProblems_ListFaultsButNotRestartsOrIntentionalStates(t *testing.T) {
 	now, failure := time.Now(), errors.New("failure")
 	ago := func(seconds time.Duration) time.Time { return now.Add(-seconds * time.Second) }
 	plugin := func(p PluginStatus) Target { return Target{Plugin: &p} }
-	account := func(a *adminv1.Account) Target { return Target{Accounts: &AccountsStatus{List: []*adminv1.Account{a}}} }
+	account := func(o accounthealth.Observation) Target { return Target{Accounts: evaluate(o)} }
+	degradedThenGone := connected("a", "Timeout", "x")
+	degradedThenGone.Registered.OtherBridges = nil
+	frozen := connected("a", "", "")
+	frozen.Freeze = &adminv1.Freeze{}
+	activating := accounthealth.Observation{Name: "a", Dynamic: &store.DynamicAccount{State: "ACTIVATING"}}
 	writes := func(f store.WriteFailures) Target {
 		return Target{Database: fakeDatabase{}, WriteFailures: f, Reports: []Finding{}}
 	}
@@ -96,31 +125,30 @@ func TestProblems_ListFaultsButNotRestartsOrIntentionalStates(t *testing.T) {
 		target Target
 		want   reasoncode.Code
 	}{
-		"first start":        {plugin(PluginStatus{ListeningSince: ago(1)}), "NotReady"},
-		"plugin never loads": {plugin(PluginStatus{ListeningSince: ago(50)}), "Disconnected"},
-		"rolling update":     {plugin(PluginStatus{ListeningSince: ago(120), IsConnectedElsewhere: true}), ""},
-		"stuck update":       {plugin(PluginStatus{ListeningSince: ago(200), IsConnectedElsewhere: true}), "Disconnected"},
-		"stopping pod":       {plugin(PluginStatus{LastCallAt: ago(30)}), ""},
-		"crash":              {plugin(PluginStatus{LastCallAt: ago(50), IsConnectedElsewhere: true}), "Disconnected"},
-		"idle standalone":    {plugin(PluginStatus{IsRemote: true, IsConnectedElsewhere: true}), ""},
-		"hung Clouddriver":   {plugin(PluginStatus{Connected: true, LastRequestAt: ago(50)}), "Timeout"},
-		"wrong secret":       {plugin(PluginStatus{Connected: true, Rejection: failure}), "Unauthorized"},
-		"agent restart":      {account(&adminv1.Account{State: "stale", Since: timestamppb.New(ago(20))}), ""},
-		"agent is gone":      {account(&adminv1.Account{State: "stale", Since: timestamppb.New(ago(40))}), "Disconnected"},
-		"degraded, then gone": {account(&adminv1.Account{State: "stale", Problem: "x", ProblemCode: "Timeout",
-			Findings: []*adminv1.Finding{{ReasonCode: "Disconnected", Fix: "start it"}}}), "Disconnected"},
-		"assignment":       {account(&adminv1.Account{State: "activating"}), ""},
-		"freeze":           {account(&adminv1.Account{State: "connected", Freeze: &adminv1.Freeze{}}), ""},
-		"degraded":         {account(&adminv1.Account{State: "connected", Problem: "x", ProblemCode: "Timeout"}), "Timeout"},
-		"healthy database": {writes(store.WriteFailures{}), ""},
-		"full disk":        {writes(store.WriteFailures{DiskFull: failure}), "DatabaseUnavailable"},
-		"denied write":     {writes(store.WriteFailures{Denied: failure}), "Forbidden"},
-		"slow write":       {writes(store.WriteFailures{Timeout: failure}), "Timeout"},
-		"roles":            {roles(true, ops, ops), ""},
-		"no roles":         {roles(false, nil, nil), ""},
-		"roles, no Fiat":   {roles(false, ops, ops), "PermissionDenied"},
-		"no writer":        {roles(true, ops, nil), "PermissionDenied"},
-		"no reader":        {roles(true, nil, ops), "PermissionDenied"},
+		"first start":         {plugin(PluginStatus{ListeningSince: ago(1)}), "NotReady"},
+		"plugin never loads":  {plugin(PluginStatus{ListeningSince: ago(50)}), "Disconnected"},
+		"rolling update":      {plugin(PluginStatus{ListeningSince: ago(120), IsConnectedElsewhere: true}), ""},
+		"stuck update":        {plugin(PluginStatus{ListeningSince: ago(200), IsConnectedElsewhere: true}), "Disconnected"},
+		"stopping pod":        {plugin(PluginStatus{LastCallAt: ago(30)}), ""},
+		"crash":               {plugin(PluginStatus{LastCallAt: ago(50), IsConnectedElsewhere: true}), "Disconnected"},
+		"idle standalone":     {plugin(PluginStatus{IsRemote: true, IsConnectedElsewhere: true}), ""},
+		"hung Clouddriver":    {plugin(PluginStatus{Connected: true, LastRequestAt: ago(50)}), "Timeout"},
+		"wrong secret":        {plugin(PluginStatus{Connected: true, Rejection: failure}), "Unauthorized"},
+		"agent restart":       {account(disconnected("a", ago(20))), ""},
+		"agent is gone":       {account(disconnected("a", ago(40))), "Disconnected"},
+		"degraded, then gone": {account(degradedThenGone), "Disconnected"},
+		"assignment":          {account(activating), ""},
+		"freeze":              {account(frozen), ""},
+		"degraded":            {account(connected("a", "Timeout", "x")), "Timeout"},
+		"healthy database":    {writes(store.WriteFailures{}), ""},
+		"full disk":           {writes(store.WriteFailures{DiskFull: failure}), "DatabaseUnavailable"},
+		"denied write":        {writes(store.WriteFailures{Denied: failure}), "Forbidden"},
+		"slow write":          {writes(store.WriteFailures{Timeout: failure}), "Timeout"},
+		"roles":               {roles(true, ops, ops), ""},
+		"no roles":            {roles(false, nil, nil), ""},
+		"roles, no Fiat":      {roles(false, ops, ops), "PermissionDenied"},
+		"no writer":           {roles(true, ops, nil), "PermissionDenied"},
+		"no reader":           {roles(true, nil, ops), "PermissionDenied"},
 	} {
 		test.target.Now = now
 		var got reasoncode.Code
@@ -139,26 +167,36 @@ func TestProblems_ListFaultsButNotRestartsOrIntentionalStates(t *testing.T) {
 }
 
 func TestProblems_AreBoundedAndKeepRareCause(t *testing.T) {
-	status := &AccountsStatus{}
+	var fleet []accounthealth.Observation
 	for i := range 2000 {
-		status.List = append(status.List, &adminv1.Account{Name: fmt.Sprint("offline-", i), State: "stale"},
-			&adminv1.Account{Name: fmt.Sprint("a", i), State: "connected", Problem: fmt.Sprint(i),
-				ProblemCode: "Timeout"})
+		fleet = append(fleet, disconnected(fmt.Sprint("offline-", i), time.Time{}),
+			connected(fmt.Sprint("a", i), "Timeout", fmt.Sprint(i)))
 	}
-	status.List = append(status.List, &adminv1.Account{Name: "z", State: "connected", Problem: "bad {names}",
-		ProblemCode: "Forbidden", Findings: []*adminv1.Finding{{ReasonCode: "Forbidden", Fix: "grant it"}}})
-	list := Problems(&Target{Accounts: status, Now: time.Now()})
-	if len(list) != maxCausesPerCode+3 || !strings.Contains(fmt.Sprint(list), "account z: bad {names}; grant it") {
+	fleet = append(fleet, connected("z", "Forbidden", "bad {names}"))
+	list := Problems(&Target{Accounts: evaluate(fleet...), Now: time.Now()})
+	if len(list) != maxCausesPerCode+3 || !strings.Contains(fmt.Sprint(list), "account z: bad {names}; grant the") {
 		t.Errorf("got %d problems: %v", len(list), list)
 	}
 }
 
 func TestProblems_FleetWithoutAnyAgentIsFault(t *testing.T) {
-	for state, want := range map[string]Level{"stale": Fault, "connected": Warning} {
-		list := Problems(&Target{Now: time.Now(),
-			Accounts: &AccountsStatus{List: []*adminv1.Account{{State: "stale"}, {State: "stale"}, {State: state}}}})
-		if len(list) != 1 || list[0].Level != want {
-			t.Errorf("with one %s account: got %#v, want one %s", state, list, want)
+	gone := func(name string) accounthealth.Observation { return disconnected(name, time.Time{}) }
+	restarting := func(name string) accounthealth.Observation { return disconnected(name, time.Now()) }
+	for name, test := range map[string]struct {
+		fleet *AccountsStatus
+		want  []Level
+	}{
+		"all are gone":       {evaluate(gone("a"), gone("b"), gone("c")), []Level{Fault, Warning}},
+		"one is connected":   {evaluate(gone("a"), gone("b"), connected("c", "", "")), []Level{Warning}},
+		"a small fleet":      {evaluate(gone("a"), gone("b")), []Level{Warning}},
+		"all are restarting": {evaluate(restarting("a"), restarting("b"), restarting("c")), nil},
+	} {
+		var got []Level
+		for _, f := range Problems(&Target{Now: time.Now(), Accounts: test.fleet}) {
+			got = append(got, f.Level)
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: got the levels %v, want %v", name, got, test.want)
 		}
 	}
 }

@@ -8,8 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 )
 
 // accountCollector exports the number of accounts in each state, and a series for each unhealthy account.
@@ -57,41 +59,29 @@ type unhealthyAccount struct {
 
 // Collect implements prometheus.Collector.
 func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
-	m.collectDynamicAccounts(out)
-	all, _, _ := m.Registry.List()
-	collectListFailures(out, all)
-	paused, released := m.Registry.PausedAccounts(), m.Registry.ReturnedAccounts()
-	states := map[string]int{"connected": 0, "stale": 0, "paused": 0, "released": len(released)}
-	counts := map[string]int{"agent_away": 0, "problem": 0, "refused": 0}
+	snapshot := m.Accounts.Snapshot()
+	m.collectDynamicAccounts(out, snapshot.Dynamic)
+	collectListFailures(out, snapshot.Registered)
+
+	states := map[accounthealth.State]int{accounthealth.StateConnected: 0, accounthealth.StateStale: 0,
+		accounthealth.StatePaused: 0, accounthealth.StateReturned: 0}
+	counts := map[string]int{accounthealth.AlertAgentAway: 0, accounthealth.AlertProblem: 0,
+		accounthealth.AlertRejected: 0}
 	var list []unhealthyAccount
 	now := time.Now()
-	for _, r := range m.RejectedAccounts() {
-		counts["refused"]++
-		list = append(list, unhealthyAccount{r.Name, "refused", r.Since})
-	}
-	for _, a := range all {
-		name := a.Declaration.GetName()
-		_, isPaused := paused[name]
-		switch {
-		case a.IsReconnecting:
-			states["stale"]++
-		case !a.IsConnected():
-			states["stale"]++
-			counts["agent_away"]++
-			list = append(list, unhealthyAccount{name, "agent_away", a.LastSeen})
-			continue
-		case isPaused:
-			states["paused"]++
-		default:
-			states["connected"]++
+	for o := range snapshot.Observations(now) {
+		result := accounthealth.Evaluate(o)
+		if _, isExported := states[result.State]; isExported {
+			states[result.State]++
 		}
-		if a.HasProblem(now) {
-			counts["problem"]++
-			list = append(list, unhealthyAccount{name, "problem", a.ProblemSince})
+		for _, alert := range result.Alerts() {
+			counts[alert.Reason]++
+			list = append(list, unhealthyAccount{result.Name, alert.Reason, alert.Since})
 		}
 	}
+
 	for state, n := range states {
-		out <- prometheus.MustNewConstMetric(accountsDesc, prometheus.GaugeValue, float64(n), state)
+		out <- prometheus.MustNewConstMetric(accountsDesc, prometheus.GaugeValue, float64(n), string(state))
 	}
 	for reason, n := range counts {
 		out <- prometheus.MustNewConstMetric(unhealthyCountDesc, prometheus.GaugeValue, float64(n), reason)
@@ -133,7 +123,7 @@ func longestUnhealthy(list []unhealthyAccount) []unhealthyAccount {
 	})
 	var rejected, others []unhealthyAccount
 	for _, u := range list {
-		if u.reason == "refused" {
+		if u.reason == accounthealth.AlertRejected {
 			rejected = append(rejected, u)
 		} else {
 			others = append(others, u)
@@ -145,12 +135,11 @@ func longestUnhealthy(list []unhealthyAccount) []unhealthyAccount {
 
 // collectDynamicAccounts exports the states of dynamic accounts and of the account scan. A failed dynamic account
 // appears in no other metric, because no agent declares it.
-func (m *accountCollector) collectDynamicAccounts(out chan<- prometheus.Metric) {
+func (m *accountCollector) collectDynamicAccounts(out chan<- prometheus.Metric, rows []store.DynamicAccount) {
 	states := map[string]int{}
 	for _, state := range dynamic.States() {
 		states[string(state)] = 0
 	}
-	rows, _ := m.DynamicAccounts.List()
 	for _, row := range rows {
 		states[row.State]++
 	}

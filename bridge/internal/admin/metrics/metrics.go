@@ -7,10 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/plugin"
@@ -31,17 +29,14 @@ type Sources struct {
 	IsConfigInvalid func() bool
 	// Problems returns the problems of this bridge and of the fleet.
 	Problems func() []problem.Finding
-	// RejectedAccounts returns the accounts that agents declare but the bridge rejects.
-	RejectedAccounts func() []rejected.Account
 
-	Registry        *accounts.Registry
-	DynamicAccounts *dynamic.Service
-	Scanner         *scan.Scanner
-	Sessions        *session.Service
-	AgentMetrics    *agentmetrics.Store
-	PluginCallers   *plugin.CallTracker
-	History         *operations.History
-	Runner          *operations.CountingRunner
+	Accounts      *accounthealth.Observer
+	Scanner       *scan.Scanner
+	Sessions      *session.Service
+	AgentMetrics  *agentmetrics.Store
+	PluginCallers *plugin.CallTracker
+	History       *operations.History
+	Runner        *operations.CountingRunner
 }
 
 func gauge(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {

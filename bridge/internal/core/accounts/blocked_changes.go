@@ -36,6 +36,14 @@ func (r *Registry) ObserveOutcome(name, target string, isMutation bool, outcome 
 	}
 }
 
+// BlockedChange returns the last change if it shows a problem of the account, or nil.
+func (a Account) BlockedChange() *linkv1.BlockedChange {
+	if change := a.Facts.GetBlockedChange(); a.isBlockedBy(change) {
+		return change
+	}
+	return nil
+}
+
 // isBlockedBy reports whether a change shows a problem of the account. The agent's checks take precedence, because they
 // can tell lost access from a manifest that asks for too much.
 func (a Account) isBlockedBy(change *linkv1.BlockedChange) bool {
@@ -55,7 +63,7 @@ func isExplainedByOutage(change *linkv1.BlockedChange, facts *linkv1.Facts) bool
 	if reasoncode.Code(change.GetReasonCode()) != reasoncode.RequestFailed {
 		return false
 	}
-	return facts.GetAccess().GetFailure() != "" || Account{Facts: facts}.hasUnusableCluster()
+	return facts.GetAccess().GetFailure() != "" || Account{Facts: facts}.HasUnusableCluster()
 }
 
 // rememberBlockedTarget records the workload whose pods have revealed an account's latest blocker. If a request was

@@ -59,7 +59,7 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 			next.LastSeen = previous.LastSeen
 		}
 	}
-	if !next.HasProblem(time.Now()) {
+	if !next.ReportsFault(time.Now()) {
 		next.ProblemSince = time.Time{}
 	} else if next.ProblemSince.IsZero() {
 		next.ProblemSince = time.Now()

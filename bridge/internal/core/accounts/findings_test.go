@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/problem"
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/accessreport"
@@ -37,7 +37,9 @@ func (b twoBridges) expect(want string) {
 		must.NoError(b.t, r.Refresh(b.t.Context()))
 		account, _ := r.Get("prod")
 		account.OtherBridges = []string{"first"}
-		findings := account.Findings(time.Now().Add(24 * time.Hour))
+		result := accounthealth.Evaluate(accounthealth.Observation{Name: "prod", Registered: &account,
+			Now: time.Now().Add(24 * time.Hour)})
+		findings := result.Findings()
 		got := ""
 		for _, f := range findings {
 			got += string(f.Code)
@@ -176,7 +178,7 @@ func TestFindings_TakeoverResetsAccessBaseline(t *testing.T) {
 	b.expect("AccessLost")
 }
 
-func TestFindings_CacheFaultsAreProblems(t *testing.T) {
+func TestMayHaveStaleCache_CountsCacheFaults(t *testing.T) {
 	for facts, want := range map[*linkv1.Facts]bool{
 		{CacheProblems: []*linkv1.CacheProblem{{ReasonCode: "CacheLagging"}}}:     true,
 		{CacheProblems: []*linkv1.CacheProblem{{ReasonCode: "CacheMismatch"}}}:    true,
@@ -184,24 +186,8 @@ func TestFindings_CacheFaultsAreProblems(t *testing.T) {
 		{Access: &linkv1.AccessReport{Failure: "timeout"}}:                        true,
 	} {
 		a := accounts.Account{Facts: facts}
-		if a.MayHaveStaleCache() != want || a.HasProblem(time.Now()) != want {
-			t.Errorf("%v: want a problem and a stale cache to be %t", facts, want)
-		}
-	}
-}
-
-func TestFindings_MissingNamespaceIsOnlyAWarning(t *testing.T) {
-	for name, access := range map[string]*linkv1.AccessReport{
-		"missing":     {MissingNamespaces: []string{"shop"}},
-		"terminating": {TerminatingNamespaces: []string{"shop"}},
-	} {
-		a := accounts.Account{Facts: &linkv1.Facts{Access: access}, LocalSessionIDs: []string{"session"}}
-		findings := a.Findings(time.Now())
-		if len(findings) != 1 || findings[0].Level != problem.Warning {
-			t.Errorf("%s: got %v, want one warning", name, findings)
-		}
-		if a.HasProblem(time.Now()) {
-			t.Errorf("%s: the metrics count the account as degraded", name)
+		if a.MayHaveStaleCache() != want {
+			t.Errorf("%v: want a stale cache to be %t", facts, want)
 		}
 	}
 }

@@ -91,8 +91,8 @@ func hasTooManyShortSessions(s *linkv1.ShortSessions) bool {
 	return s.GetCount() >= minShortSessions || s.GetAbruptCount() >= minAbruptSessions || s.GetOutageCount() > 1
 }
 
-// isUnstable reports whether the account's agent keeps disconnecting.
-func (a Account) isUnstable(now time.Time) bool {
+// IsUnstable reports whether the account's agent keeps disconnecting.
+func (a Account) IsUnstable(now time.Time) bool {
 	sessions := a.Facts.GetShortSessions()
 	if hasTooManyShortSessions(sessions) {
 		return true

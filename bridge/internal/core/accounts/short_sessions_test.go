@@ -32,7 +32,7 @@ func TestIsUnstable_ReportsCrashLoopButNotRestarts(t *testing.T) {
 						isRestartOutage(time.Duration(test.down)*time.Second))
 				}
 			}
-			if got := account.isUnstable(now); got != (second >= test.reportedAt) {
+			if got := account.IsUnstable(now); got != (second >= test.reportedAt) {
 				t.Fatalf("%+v: got %t after %d seconds", test, got, second)
 			}
 		}

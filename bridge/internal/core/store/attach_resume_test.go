@@ -31,9 +31,9 @@ func TestAttach_ChecksResumeRequests(t *testing.T) {
 	if _, _, err := s.Attach(ctx, "removing", "i", 1); !errors.Is(err, store.ErrAccountRemoving) {
 		t.Errorf("got the error %v, want %v", err, store.ErrAccountRemoving)
 	}
-	epochs, err := s.AccountEpochs(ctx)
+	fences, err := s.Fences(ctx)
 	must.NoError(t, err)
-	if epochs["removing"] != 1 {
-		t.Errorf("a rejected attach changed the epoch to %d", epochs["removing"])
+	if fences["removing"].Epoch != 1 {
+		t.Errorf("a rejected attach changed the epoch to %d", fences["removing"].Epoch)
 	}
 }

@@ -303,19 +303,6 @@ func (s *Store) FencesDigest(ctx context.Context) (digest string, err error) {
 	return digest, nil
 }
 
-// AccountEpochs returns the current fence epoch of each account.
-func (s *Store) AccountEpochs(ctx context.Context) (map[string]uint64, error) {
-	current, err := s.Fences(ctx)
-	if err != nil {
-		return nil, err
-	}
-	epochs := map[string]uint64{}
-	for account, f := range current {
-		epochs[account] = f.Epoch
-	}
-	return epochs, nil
-}
-
 // lockFences takes shared locks on the fences in sorted order, which blocks attaches until the transaction ends. It
 // returns the accounts whose fence is missing or has a different holder or epoch. fences must be sorted by account and
 // have no duplicates.

@@ -72,9 +72,9 @@ func testConcurrentAttaches(t *testing.T, d *storetest.DB) {
 		})
 	}
 	wg.Wait()
-	epochs, err := s.AccountEpochs(t.Context())
-	if err != nil || epochs["prod"] != attachesPerWorker*workers {
-		t.Errorf("epoch %d after %d attaches (%v)", epochs["prod"], attachesPerWorker*workers, err)
+	fences, err := s.Fences(t.Context())
+	if err != nil || fences["prod"].Epoch != attachesPerWorker*workers {
+		t.Errorf("epoch %d after %d attaches (%v)", fences["prod"].Epoch, attachesPerWorker*workers, err)
 	}
 }
 

@@ -10,8 +10,10 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/polls"
 	"github.com/fairlead/fairlead/bridge/internal/core/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
@@ -57,12 +59,18 @@ func newHandlerWithPolicy(t *testing.T, policy accounts.Policy) (*AccountsHandle
 		Registry:        registry,
 		Retention:       registry.Retention,
 		DynamicAccounts: noDynamicAccounts{},
-		Rejections:      func() []rejected.Account { return nil },
-		Lockouts:        func() *identity.Lockouts { return &identity.Lockouts{} },
-		Repairs:         func(context.Context, []string) continuity.Repairs { return continuity.Repairs{} },
-		ActiveFreeze:    func(string) *adminv1.Freeze { return nil },
+		Observer: &accounthealth.Observer{Registry: registry, DynamicAccounts: noDynamicAccounts{},
+			Rejections: func() []rejected.Account { return nil }, IsBuiltIn: func(string) bool { return false }},
+		Lockouts:              func() *identity.Lockouts { return &identity.Lockouts{} },
+		Repairs:               func(context.Context, []string) continuity.Repairs { return continuity.Repairs{} },
+		Fences:                func(context.Context, store.Changes) (map[string]store.Fence, error) { return nil, nil },
+		KindSyncStatus:        func(string) (live, pending []string) { return nil, nil },
+		PollProblem:           func(string) polls.AccountProblem { return polls.AccountProblem{} },
+		ActiveFreeze:          func(string) *adminv1.Freeze { return nil },
+		CanRollBackCA:         func() bool { return false },
+		CannotPublishSessions: func() bool { return false },
 	}
-	return handler.WithoutCacheDetails(), sessions
+	return handler, sessions
 }
 
 func TestListAccounts_DistinguishesReconnectFromLostAgent(t *testing.T) {
@@ -90,10 +98,12 @@ func TestListAccounts_DistinguishesReconnectFromLostAgent(t *testing.T) {
 		time.Sleep(9 * time.Second)
 		expect("stale", "reconnecting", 0)
 
-		noRejections := handler.Rejections
-		handler.Rejections = func() []rejected.Account { return []rejected.Account{{Name: "prod", Reason: "denied"}} }
+		noRejections := handler.Observer.Rejections
+		handler.Observer.Rejections = func() []rejected.Account {
+			return []rejected.Account{{Name: "prod", Reason: "denied"}}
+		}
 		expect("stale", "disconnected", 0)
-		handler.Rejections = noRejections
+		handler.Observer.Rejections = noRejections
 
 		time.Sleep(time.Second)
 		expect("stale", "disconnected", 0)

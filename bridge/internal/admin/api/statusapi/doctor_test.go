@@ -3,23 +3,23 @@ package statusapi
 import (
 	"context"
 	"errors"
+	"iter"
 	"testing"
 
 	"connectrpc.com/connect"
 
-	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 )
 
-// fakeLoadingLister is an AccountLister whose accounts never finish loading.
-type fakeLoadingLister struct{}
+// fakeLoadingObserver is an AccountObserver whose accounts never finish loading.
+type fakeLoadingObserver struct{}
 
-func (fakeLoadingLister) ListAccounts(context.Context,
-	*connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error) {
+func (fakeLoadingObserver) ObserveAccounts(context.Context) (iter.Seq[accounthealth.Observation], error) {
 	return nil, connect.NewError(connect.CodeUnavailable, errors.New("accounts are not loaded yet"))
 }
 
 func TestListAccounts_KeepsReasonForFailedList(t *testing.T) {
-	got := (&StatusHandler{AccountLister: fakeLoadingLister{}}).listAccounts(t.Context())
+	got := (&StatusHandler{Accounts: fakeLoadingObserver{}}).listAccounts(t.Context())
 	if got.Error != "accounts are not loaded yet" {
 		t.Errorf("got the reason %q", got.Error)
 	}

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
@@ -18,7 +19,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/permission"
-	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -119,25 +119,33 @@ func (s *StatusHandler) listTokens(ctx context.Context, loadTokens tokenLoader) 
 	return tokens
 }
 
-// listAccounts returns the state of the visible accounts, including those that never connected.
+// listAccounts evaluates the visible accounts, including those that never connected.
 func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus {
-	list, err := s.AccountLister.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{Findings: true}))
+	observations, err := s.Accounts.ObserveAccounts(ctx)
 	if err != nil {
 		return &doctor.AccountsStatus{Error: strings.TrimPrefix(err.Error(), connect.CodeOf(err).String()+": ")}
 	}
-	result := &doctor.AccountsStatus{List: list.Msg.GetAccounts(),
-		PollProblems:  s.Polls.ProblemsOf(admin.VisibilityFromContext(ctx).Includes),
-		Declarations:  make([]*linkv1.Account, 0, len(list.Msg.GetAccounts())),
+	count := s.Registry.Len()
+	status := &doctor.AccountsStatus{
+		List:          make([]doctor.Account, 0, count),
+		Declarations:  make([]*linkv1.Account, 0, count),
 		ByCacheFields: map[cachefields.Mode][]string{},
-		Permissions:   make(map[string]permission.Set, len(list.Msg.GetAccounts()))}
-	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
-		result.UsesFiat = selfCheck.FiatEnabled
+		Permissions:   make(map[string]permission.Set, count),
 	}
+	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
+		status.UsesFiat = selfCheck.FiatEnabled
+	}
+
 	var previous *linkv1.Account
 	var permissions permission.Set
-	for _, a := range result.List {
-		registered, _ := s.Registry.Get(a.GetName())
-		result.Declarations = append(result.Declarations, registered.Declaration)
+	for o := range observations {
+		result := accounthealth.Evaluate(o)
+		status.List = append(status.List, doctor.NewAccount(&result))
+		registered := o.Registered
+		if registered == nil {
+			continue
+		}
+		status.Declarations = append(status.Declarations, registered.Declaration)
 		if registered.IsDisconnected() {
 			continue
 		}
@@ -145,10 +153,10 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 			previous = registered.Declaration
 			permissions = permission.FromAccount(previous)
 		}
-		result.Permissions[a.GetName()] = permissions
+		status.Permissions[o.Name] = permissions
 		if mode, isKnown := registered.CacheFields(); isKnown {
-			result.ByCacheFields[mode] = append(result.ByCacheFields[mode], a.GetName())
+			status.ByCacheFields[mode] = append(status.ByCacheFields[mode], o.Name)
 		}
 	}
-	return result
+	return status
 }

@@ -4,6 +4,7 @@ package statusapi
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"time"
 
@@ -11,13 +12,13 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/admin/status"
 	"github.com/fairlead/fairlead/bridge/internal/admin/support"
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache"
-	"github.com/fairlead/fairlead/bridge/internal/core/cache/polls"
 	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity/trust"
@@ -55,17 +56,14 @@ type StatusHandler struct {
 	Groups           *group.Groups
 	GroupRegistry    *registry.Registry
 	Plugin           *plugin.Server
-	Polls            *polls.Tracker
 	Log              *slog.Logger
-	// AccountLister lists the accounts that the CLI and the console show, so that the doctor agrees with them.
-	AccountLister AccountLister
-	Manifests     *status.ManifestChecker
+	Accounts         AccountObserver
+	Manifests        *status.ManifestChecker
 }
 
-// AccountLister lists all accounts with their health.
-type AccountLister interface {
-	ListAccounts(context.Context,
-		*connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error)
+// AccountObserver provides the accounts that the caller can see, as the admin API evaluates them.
+type AccountObserver interface {
+	ObserveAccounts(context.Context) (iter.Seq[accounthealth.Observation], error)
 }
 
 // GetStatus returns the state, sessions and problems of this bridge.

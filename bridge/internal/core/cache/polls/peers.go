@@ -8,6 +8,10 @@ import (
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
+// maxQuotedAccounts limits the accounts with one outcome whose reasons a report includes, so that a large outage fits
+// in a message.
+const maxQuotedAccounts = 5
+
 // Report returns this bridge's polls for the other bridges.
 func (t *Tracker) Report() *peerv1.PollsResponse {
 	t.mu.Lock()
@@ -16,14 +20,13 @@ func (t *Tracker) Report() *peerv1.PollsResponse {
 	for account, at := range t.polledAt {
 		report.LastPollAgeMs[account] = time.Since(at).Milliseconds()
 	}
-	// A problem quotes only its first account. Omit most other reasons, so that a large outage fits in a message.
 	accountCounts := map[Outcome]int{}
 	for _, account := range slices.Sorted(maps.Keys(t.results)) {
 		lists, entry := t.results[account], &peerv1.AccountPolls{Account: account}
 		worst := lists.worst().outcome
 		accountCounts[worst]++
 		for list, r := range lists {
-			if accountCounts[worst] > maxNamedAccounts {
+			if accountCounts[worst] > maxQuotedAccounts {
 				r.reason = ""
 			}
 			if r.isLocal {

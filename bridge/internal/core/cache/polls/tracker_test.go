@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
@@ -59,15 +60,28 @@ func withFixture(t *testing.T, expected []string, test func(f *fixture)) {
 	})
 }
 
-// expect checks that there is one problem for each text, in order.
+// describeProblems returns the problem of each account that a tracker knows, sorted by name.
+func describeProblems(t *Tracker) (problems []string) {
+	t.mu.Lock()
+	names := sets.KeySet(t.results).Union(sets.KeySet(t.waitingSince))
+	t.mu.Unlock()
+	for _, name := range sets.List(names) {
+		if p := t.AccountProblem(name); p.Text != "" {
+			problems = append(problems, fmt.Sprintf("%s %s: %s (fix: %s)", p.Summary, name, p.Reason, p.Fix))
+		}
+	}
+	return problems
+}
+
+// expect checks that there is one account with a problem for each text, in the order of their names.
 func (f *fixture) expect(texts ...string) {
 	f.t.Helper()
-	problems := f.Problems()
+	problems := describeProblems(f.Tracker)
 	if len(problems) != len(texts) {
 		f.t.Fatalf("got the problems %q, want %q", problems, texts)
 	}
 	for i, p := range problems {
-		if !strings.Contains(p.Text, texts[i]) || p.Fix == "" {
+		if !strings.Contains(p, texts[i]) || strings.HasSuffix(p, "(fix: )") {
 			f.t.Errorf("got the problem %q, want %q and a fix", p, texts[i])
 		}
 	}
@@ -96,19 +110,19 @@ func TestFailure_LastsUntilTheSameListSucceeds(t *testing.T) {
 	withFixture(t, []string{"dev", "prod"}, func(f *fixture) {
 		f.Record(result("prod", "pods", Denied))
 		f.Record(result("prod", "jobs", Succeeded))
-		f.expect("denied for account prod: pods denied")
+		f.expect("denied for prod: pods denied")
 		f.Record(result("prod", "jobs", Failed))
 		f.Record(result("dev", "jobs", Failed))
-		f.expect("fail for accounts dev, prod (dev: jobs failed)")
+		f.expect("fail for dev: jobs failed", "fail for prod: jobs failed")
 		f.Record(result("prod", "jobs", Succeeded))
-		f.expect("fail for account dev", "denied for account prod: pods denied")
+		f.expect("fail for dev", "denied for prod: pods denied")
 		f.Record(result("dev", "", Skipped))
-		f.expect("denied for account prod")
+		f.expect("denied for prod")
 		// The failure lasts until the account counts as not polled.
 		time.Sleep(maxPollAge - time.Second)
-		f.expect("denied for account prod")
+		f.expect("denied for prod")
 		time.Sleep(2 * refreshInterval)
-		f.expect("has not polled accounts dev, prod")
+		f.expect("has not polled dev", "has not polled prod")
 	})
 }
 
@@ -119,7 +133,7 @@ func TestFailure_IsNotHiddenByDenials(t *testing.T) {
 			time.Sleep(time.Second)
 			f.Record(result("prod", fmt.Sprint("namespace-", i), Denied))
 		}
-		f.expect("fail for account prod: pods failed")
+		f.expect("fail for prod: pods failed")
 		if n := len(f.results["prod"]); n != maxListsPerAccount || !f.IsFailing("prod") {
 			f.t.Errorf("%d lists are kept, and IsFailing is %v", n, f.IsFailing("prod"))
 		}
@@ -162,7 +176,7 @@ func TestRecovery_IsNotEvictedByDenials(t *testing.T) {
 func TestCRDList_IsReportedUnlessDenied(t *testing.T) {
 	withFixture(t, []string{"dev", "prod"}, func(f *fixture) {
 		f.Record(result("prod", "crds", Failed))
-		f.expect("fail for account prod: crds failed")
+		f.expect("fail for prod: crds failed")
 		f.Record(result("prod", "crds", Denied))
 		f.expect()
 	})
@@ -178,21 +192,21 @@ func TestMissingPoll_CountsThePollsOfAllBridges(t *testing.T) {
 		time.Sleep(refreshInterval + time.Second)
 		f.isPeerDown.Store(true)
 		time.Sleep(time.Minute)
-		f.expect("cannot reach all other bridges, and in ten minutes has seen no poll of accounts never, only-crds")
-		p := f.Problems()[0]
-		if !strings.Contains(p.Fix, "bridge-b") || !strings.Contains(p.Text, "of accounts ") {
+		f.expect("cannot reach all other bridges, and in ten minutes has seen no poll of never",
+			"seen no poll of only-crds")
+		if p := f.AccountProblem("never"); !strings.Contains(p.Fix, "bridge-b") {
 			f.t.Errorf("got %#v", p)
 		}
 		f.isPeerDown.Store(false)
 		time.Sleep(refreshInterval)
-		f.expect("has not polled accounts never, only-crds")
+		f.expect("has not polled never", "has not polled only-crds")
 		if got := f.gauges(); got != "denied=0 failed=0 missing=2" {
 			f.t.Errorf("the gauges are %s", got)
 		}
 		f.Record(result("never", "pods", Succeeded))
-		f.expect("has not polled account only-crds")
+		f.expect("has not polled only-crds")
 		time.Sleep(maxPollAge + time.Second)
-		f.expect("accounts local, never, only-crds, remote")
+		f.expect("polled local", "polled never", "polled only-crds", "polled remote")
 	})
 }
 
@@ -205,7 +219,7 @@ func TestMissingPoll_StartsOverAfterAReconnect(t *testing.T) {
 		time.Sleep(maxPollAge - time.Minute)
 		f.expect()
 		time.Sleep(2 * time.Minute)
-		f.expect("has not polled account prod")
+		f.expect("has not polled prod")
 	})
 }
 
@@ -213,7 +227,7 @@ func TestFailure_OnAnotherBridgeIsReportedWhileTheAccountIsConnected(t *testing.
 	withFixture(t, []string{"prod"}, func(f *fixture) {
 		f.peer.Record(result("prod", "pods", Failed))
 		time.Sleep(refreshInterval + time.Second)
-		f.expect("fail for account prod: pods failed")
+		f.expect("fail for prod: pods failed")
 		f.expected.Store([]string{})
 		time.Sleep(refreshInterval)
 		f.expect()
@@ -226,11 +240,11 @@ func TestFailure_EndsWithASuccessOnAnotherBridge(t *testing.T) {
 		time.Sleep(refreshInterval + time.Second)
 		f.peer.Record(result("prod", "jobs", Succeeded))
 		time.Sleep(refreshInterval)
-		f.expect("fail for account prod")
+		f.expect("fail for prod")
 		f.peer.Record(result("prod", "pods", Succeeded))
 		time.Sleep(2 * refreshInterval)
 		f.expect()
-		if problems := f.peer.Problems(); len(problems) > 0 {
+		if problems := describeProblems(f.peer); len(problems) > 0 {
 			f.t.Errorf("the other bridge has the problems %q", problems)
 		}
 	})
@@ -249,8 +263,10 @@ func TestReport_StaysSmallInALargeOutage(t *testing.T) {
 			}
 		}
 		time.Sleep(refreshInterval + time.Second)
-		f.expect("5000 accounts, including cluster-0000, cluster-0001, cluster-0002, cluster-0003, cluster-0004 " +
-			"(cluster-0000: éé")
+		problems := describeProblems(f.Tracker)
+		if len(problems) != len(names) || !strings.Contains(problems[0], "fail for cluster-0000: éé") {
+			f.t.Fatalf("got %d problems, want a failure with its reason for each account", len(problems))
+		}
 		if size := proto.Size(f.peer.Report()); size > 1<<20 {
 			f.t.Errorf("the report has %d bytes", size)
 		}

@@ -1,0 +1,104 @@
+package accounthealth
+
+import (
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/polls"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Observation is what a bridge knows about one account name at one time. The name is registered, returned, dynamic or
+// rejected, or several of these.
+type Observation struct {
+	Name string
+	Now  time.Time
+
+	// Registered is nil unless an agent has declared the account.
+	Registered *accounts.Account
+	// Dynamic is nil unless the account is a dynamic account.
+	Dynamic *store.DynamicAccount
+	// Rejection is nil unless a bridge rejects a declaration of the account, or an agent cannot load it.
+	Rejection *rejected.Account
+	// PausedAt is zero unless caching is paused. IsWaitingForArmory is true if that is because the Armory Scale Agent
+	// serves the account.
+	PausedAt           time.Time
+	IsWaitingForArmory bool
+	// ReturnedAt is zero unless the account was returned to Clouddriver's built-in provider.
+	ReturnedAt time.Time
+	// HasBuiltIn is true if Clouddriver has a built-in account with the name. It matters only without an agent.
+	HasBuiltIn bool
+
+	Details
+}
+
+// Details is the part of an Observation that an Observer leaves empty, because it is too expensive for a scrape of
+// the metrics. The metrics therefore raise no Alert for a problem that only these fields reveal.
+type Details struct {
+	// Lockout is the revoked or expired token that explains a disconnect, or nil.
+	Lockout error
+	// RepairPendingSince is zero unless the account's cached rows are being repaired.
+	RepairPendingSince time.Time
+	Poll               polls.AccountProblem
+	Freeze             *adminv1.Freeze
+	// KindsLive and KindsPending are the kinds whose rows do and do not match the agent's records.
+	KindsLive, KindsPending []string
+	// Retention is how long the account may be disconnected before it is removed, or zero.
+	Retention time.Duration
+	Bridge    Bridge
+}
+
+// Bridge is the state of the observing bridge.
+type Bridge struct {
+	Name string
+	// AgentsAddress is the address that agents connect to, or "" if it is not configured.
+	AgentsAddress string
+	// CannotPublishSessions is true if the bridge cannot write its sessions to the database.
+	CannotPublishSessions bool
+	// IsRotatingCA is true if a new CA has been activated and the previous CA is not retired yet.
+	IsRotatingCA bool
+}
+
+// State is the value of the state field of an account. A dynamic account that no agent has declared has its own state
+// in lowercase, such as "inactive".
+type State string
+
+// These are the values of State, except for those of dynamic accounts.
+const (
+	StateConnected State = "connected"
+	StatePaused    State = "paused"
+	StateStale     State = "stale"
+	StateReturned  State = "released"
+	StateRejected  State = "refused"
+)
+
+func (o *Observation) state() State {
+	switch {
+	case o.IsConnected() && !o.PausedAt.IsZero():
+		return StatePaused
+	case o.IsConnected():
+		return StateConnected
+	case o.Registered != nil:
+		return StateStale
+	case !o.ReturnedAt.IsZero():
+		return StateReturned
+	case o.Dynamic != nil:
+		return State(strings.ToLower(o.Dynamic.State))
+	}
+	return StateRejected
+}
+
+// IsConnected reports whether an agent serves the account on any bridge.
+func (o *Observation) IsConnected() bool { return o.Registered != nil && o.Registered.IsConnected() }
+
+// facts returns the agent's last report, or nil.
+func (o *Observation) facts() *linkv1.Facts {
+	if o.Registered == nil {
+		return nil
+	}
+	return o.Registered.Facts
+}
