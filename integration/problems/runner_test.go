@@ -181,7 +181,7 @@ func (c *testCase) expectProblem(want problem, bridges []testenv.Bridge) {
 	}
 	c.t.Logf("detected after %.0f s:%s", time.Since(injectedAt).Seconds(), describe(found[0]))
 	if err := poll(detectionTimeout, func(ctx context.Context) error {
-		return cmp.Or(c.checkGauge(ctx, found[0]), checkDoctor(ctx, c.env.Bridges[0], want, found[0].GetCheck()))
+		return cmp.Or(c.checkGauge(ctx, found[0]), checkDoctor(ctx, c.env.Bridges[0], want, found[0]))
 	}); err != nil {
 		c.t.Errorf("the views disagree %v", err)
 	}

@@ -167,9 +167,9 @@ func (in *installation) checkGauge(ctx context.Context, f *adminv1.Finding) erro
 	return fmt.Errorf("no bridge counts %s", series)
 }
 
-// checkDoctor returns an error unless a bridge's doctor reports a problem. It ignores the reason code, because doctor
-// keeps its released codes, which are less specific.
-func checkDoctor(ctx context.Context, bridge testenv.Bridge, want problem, check string) error {
+// checkDoctor returns an error unless a bridge's doctor reports a problem with the check, the level and the reason code
+// of its entry in the status.
+func checkDoctor(ctx context.Context, bridge testenv.Bridge, want problem, listed *adminv1.Finding) error {
 	admin, err := bridge.AdminClient()
 	if err != nil {
 		return err
@@ -182,9 +182,9 @@ func checkDoctor(ctx context.Context, bridge testenv.Bridge, want problem, check
 		return f.GetLevel() == "ok" || f.GetLevel() == "skipped"
 	})
 	for _, f := range findings {
-		if f.GetCheck() == check && want.isNamedIn(f.GetText(), f.GetFix()) {
+		if f.GetCheck() == listed.GetCheck() && f.GetLevel() == listed.GetLevel() && want.matches(f) {
 			return nil
 		}
 	}
-	return fmt.Errorf("doctor does not list %+v for the check %s; it lists:%s", want, check, describe(findings...))
+	return fmt.Errorf("doctor does not list:%s\nit lists:%s", describe(listed), describe(findings...))
 }

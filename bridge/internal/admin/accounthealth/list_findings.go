@@ -78,10 +78,12 @@ func (r *Result) pendingKindFindings() []Finding {
 func (r *Result) listFaults() (faults []Finding) {
 	for _, failures := range groupByReason(r.listFailures()) {
 		if r.isSummarized(failures) {
-			f := r.newFinding("problem", r.Problem.Code, "cannot cache "+describeFailures(failures),
-				failures[0].GetFix())
-			faults = append(faults, f.listed())
+			text := "cannot cache " + describeFailures(failures) + ": " + FailureCause(failures[0])
+			faults = append(faults, r.newFinding("problem", r.Problem.Code, text, failures[0].GetFix()))
 		}
+	}
+	if len(faults) > 0 { // The summary has no message of the API server, so accounts with one cause share an entry.
+		faults[0] = faults[0].listedAs(AccountsPlaceholder + ": " + r.Problem.Text)
 	}
 	return faults
 }
@@ -92,10 +94,12 @@ func (r *Result) listWarnings() (warnings []Finding) {
 		if r.isSummarized(failures) {
 			continue
 		}
+		text := "cannot list or watch " + describeFailures(failures)
 		f := r.newWarning("list-failure", reasoncode.Code(failures[0].GetReasonCode()),
-			"cannot list or watch "+describeFailures(failures), failures[0].GetFix())
+			text+": "+FailureCause(failures[0]), failures[0].GetFix())
 		f.Since = time.Time{}
-		warnings = append(warnings, f.listedAs(AccountsPlaceholder+" "+f.Text).asNote())
+		f = f.listedAs(AccountsPlaceholder + " " + text + ", so Spinnaker does not show these resources")
+		warnings = append(warnings, f.asNote())
 	}
 	return warnings
 }
@@ -121,8 +125,7 @@ func groupByReason(failures []*adminv1.ListFailure) (groups [][]*adminv1.ListFai
 	return groups
 }
 
-// describeFailures returns the resources and the cause of failures with one reason, such as "pod in namespace shop:
-// access is forbidden".
+// describeFailures returns the resources that failures affect, such as "pod in namespace shop" or "namespaces a, b".
 func describeFailures(failures []*adminv1.ListFailure) string {
 	var parts, namespaces []string
 	for _, f := range failures {
@@ -137,5 +140,5 @@ func describeFailures(failures []*adminv1.ListFailure) string {
 	} else if len(namespaces) > 1 {
 		parts = append(parts, "namespaces "+strings.Join(namespaces, ", "))
 	}
-	return strings.Join(parts, ", ") + ": " + FailureCause(failures[0])
+	return strings.Join(parts, ", ")
 }
