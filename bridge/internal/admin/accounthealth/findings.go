@@ -153,8 +153,8 @@ func (r *Result) disconnectedFindings() []Finding {
 	case r.State == StateStale:
 		return r.lostAgentFindings()
 	case r.Problem.source == sourceNone: // A dynamic account gets a problem if its assignment takes too long.
-		return []Finding{r.newFinding("agent-away", reasoncode.Disconnected, r.describeDynamicState(), eligibleAgentFix).
-			listedAs(noAgentText).asNote()}
+		f := r.newFinding("agent-away", reasoncode.Disconnected, r.describeDynamicState(), eligibleAgentFix)
+		return []Finding{f.listedAs(noAgentText).asNote()}
 	}
 	f := r.problemFinding().listedAs(noAgentText + ": " + r.Problem.Text)
 	f.IsNote = r.mayBeRestarting()

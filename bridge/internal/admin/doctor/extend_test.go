@@ -36,7 +36,8 @@ func TestExtend_KeepsProblemOfEveryCheck(t *testing.T) {
 			if !slices.Equal(got, []Finding{listed}) {
 				t.Errorf("%s: %s has the findings %#v, want only the listed problem", name, c.name, got)
 			}
-			if problems := slices.DeleteFunc(report, func(f Finding) bool { return !f.IsProblem() }); len(problems) > 1 {
+			problems := slices.DeleteFunc(report, func(f Finding) bool { return !f.IsProblem() })
+			if len(problems) > 1 {
 				t.Errorf("%s: a continuous check has added a problem: %#v", name, problems)
 			}
 		}
