@@ -27,7 +27,7 @@ const (
 )
 
 func (s *Service) isAuditing() bool {
-	return s.cfg.AuditThreshold > 0 && !s.cfg.IsPolling && s.cfg.Accounts.Len() > s.cfg.AuditThreshold
+	return s.cfg.AuditThreshold > 0 && !s.cfg.IsPolling && s.fleetSize() > s.cfg.AuditThreshold
 }
 
 // auditInterval implements link.BridgeConfig.AuditInterval.

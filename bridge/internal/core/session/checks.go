@@ -24,14 +24,8 @@ func (s *Service) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.runAssigner(ctx) })
-	wg.Go(func() { s.runAudits(ctx) })
-	wg.Go(func() { s.runLossChecks(ctx) })
-	wg.Go(func() { s.runPolledRowScans(ctx) })
-	wg.Go(func() { s.runRepairs(ctx) })
+	wg.Go(func() { s.runCacheChecks(ctx) })
 	wg.Go(func() { s.runBalancer(ctx) })
-	wg.Go(func() {
-		_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.newApplicationCheck())
-	})
 	fences := time.NewTicker(min(s.cfg.CacheCheckInterval, fenceCheckInterval))
 	defer fences.Stop()
 	for {
@@ -51,6 +45,17 @@ func (s *Service) Run(ctx context.Context) error {
 			s.checkReplicaSettings(time.Now())
 		}
 	}
+}
+
+// runCacheChecks checks and repairs the cache until ctx is canceled.
+func (s *Service) runCacheChecks(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.runAudits(ctx) })
+	wg.Go(func() { s.runLossChecks(ctx) })
+	wg.Go(func() { s.runPolledRowScans(ctx) })
+	wg.Go(func() { s.runRepairs(ctx) })
+	_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.newApplicationCheck())
 }
 
 // RemoveAccount makes all sessions stop serving an account that is being removed. A session normally also discards the

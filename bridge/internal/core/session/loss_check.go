@@ -143,7 +143,7 @@ func (c *lossChecker) listCandidates() (candidates []lossCandidate) {
 	shuffled := slices.Collect(maps.Keys(others))
 	rand.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 
-	isSmallFleet := s.cfg.Accounts.Len() <= DefaultAuditThreshold && !s.isAuditing()
+	isSmallFleet := s.fleetSize() <= DefaultAuditThreshold && !s.isAuditing()
 	for i, account := range slices.Concat(suspects, shuffled) {
 		sess := s.cachingSession(account)
 		if sess == nil {

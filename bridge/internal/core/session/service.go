@@ -136,6 +136,8 @@ type Service struct {
 	pending   pendingAccounts
 	declarers declarerIndex
 
+	// fleetSize returns the number of accounts on all bridges.
+	fleetSize func() int
 	// auditEvidence holds the signs that another program changes the cache tables.
 	auditEvidence auditEvidence
 	// lossCheckErr is set while the check for lost rows keeps failing.
@@ -204,6 +206,7 @@ func New(cfg Config) *Service {
 		cachingSessions:      map[string]*session{},
 		wakeAssigner:         make(chan struct{}, 1),
 	}
+	s.fleetSize = cfg.Accounts.Len
 	s.ticker.tokenRevision = cfg.Authenticator.TokenRevision
 	s.updateHealth()
 	s.registerLimitMetric(cfg.Metrics)
