@@ -27,7 +27,7 @@ var typicalValues = map[string]string{
 	"fairlead_bridge_agents_outdated":                             "0, except during agent upgrades",
 	"fairlead_bridge_agents_refused_total":                        "constant",
 	"fairlead_bridge_attaches_total":                              "continued: a few per minute",
-	"fairlead_bridge_cache_audits_total":                          "one per account and hour, above 50 accounts",
+	"fairlead_bridge_cache_audits_total":                          "one per account and hour",
 	"fairlead_bridge_cache_deletes_total":                         "1 to 50 per second",
 	"fairlead_bridge_cache_failed_total":                          "0",
 	"fairlead_bridge_cache_fenced_total":                          "increases when accounts move",

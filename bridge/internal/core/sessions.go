@@ -49,40 +49,32 @@ func (c *Core) cacheForMode() accountCache {
 // newSessions creates the service that handles agent sessions.
 func (c *Core) newSessions() *session.Service {
 	return session.New(session.Config{
-		BridgeName:              c.Config.Name,
-		Authenticator:           c.Trust.AgentAuthenticator(),
-		InStreamAuthCertificate: c.Trust.InStreamCertificateGetter(),
-		Accounts:                c.Registry,
-		Directory:               c.Directory,
-		Peers:                   c.Peers,
-		IsPolling:               c.Config.Cache.IsPolling(),
-		Fences:                  c.Store,
-		DatabaseMarks:           c.RestoreDetector,
-		Cache:                   c.cacheForMode(),
-		Router:                  c.Runner.Router,
-		DynamicAccounts:         c.DynamicAccounts,
-		RejectionTracker:        c.RejectionTracker,
-		MaxSessions:             c.Config.Agents.MaximumSessions,
-		MaxSessionsPerIdentity:  c.Config.Agents.MaximumSessionsOfIdentity,
-		MemoryLimitBytes:        container.MemoryLimit(),
-		HeartbeatInterval:       c.Config.Agents.Heartbeat,
-		MaxSessionAge:           maxSessionAge(c.Config.Agents.MaximumAge),
-		MaxBodyBytes:            c.Config.Cache.MaximumBodyBytes,
-		AgentMetrics:            c.AgentMetrics,
-		MetricsInterval:         c.Config.Metrics.Agents,
-		CacheCheckInterval:      c.Config.Cache.CheckInterval,
-		AuditThreshold:          auditThreshold(c.Config.Cache.HasCustomCheckInterval()),
-		Metrics:                 c.Metrics,
-		Log:                     c.Log,
+		BridgeName:                c.Config.Name,
+		Authenticator:             c.Trust.AgentAuthenticator(),
+		InStreamAuthCertificate:   c.Trust.InStreamCertificateGetter(),
+		Accounts:                  c.Registry,
+		Directory:                 c.Directory,
+		Peers:                     c.Peers,
+		IsPolling:                 c.Config.Cache.IsPolling(),
+		Fences:                    c.Store,
+		DatabaseMarks:             c.RestoreDetector,
+		Cache:                     c.cacheForMode(),
+		Router:                    c.Runner.Router,
+		DynamicAccounts:           c.DynamicAccounts,
+		RejectionTracker:          c.RejectionTracker,
+		MaxSessions:               c.Config.Agents.MaximumSessions,
+		MaxSessionsPerIdentity:    c.Config.Agents.MaximumSessionsOfIdentity,
+		MemoryLimitBytes:          container.MemoryLimit(),
+		HeartbeatInterval:         c.Config.Agents.Heartbeat,
+		MaxSessionAge:             maxSessionAge(c.Config.Agents.MaximumAge),
+		MaxBodyBytes:              c.Config.Cache.MaximumBodyBytes,
+		AgentMetrics:              c.AgentMetrics,
+		MetricsInterval:           c.Config.Metrics.Agents,
+		CacheCheckInterval:        c.Config.Cache.CheckInterval,
+		IsCacheCheckIntervalFixed: c.Config.Cache.HasCustomCheckInterval(),
+		Metrics:                   c.Metrics,
+		Log:                       c.Log,
 	})
-}
-
-// auditThreshold returns session.Config.AuditThreshold. An interval that a user has set applies at any size.
-func auditThreshold(hasCustomCheckInterval bool) int {
-	if hasCustomCheckInterval {
-		return 0
-	}
-	return session.DefaultAuditThreshold
 }
 
 // maxSessionAge converts the configured maximum age to the convention of package link. In the configuration, 0 means no

@@ -15,7 +15,7 @@ const (
 	goalBridges       = 4
 	goalRealAgents    = 200
 	goalFullResources = 501
-	// Both fleets of the phase marginal are large enough for audits.
+	// Both fleets of the phase marginal are large enough for hourly checks.
 	goalSmallFleet = 60
 	goalLargeFleet = 260
 	// goalWindowPeriod is the interval of the bridges' full reloads, which a shorter window can miss.

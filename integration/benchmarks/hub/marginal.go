@@ -64,7 +64,7 @@ func (b *bench) compareSizes(ctx context.Context, i *installation, period time.D
 	b.recordGoal(hasGoals, atMost("statements"+each, statements, maxMarginalStatements, "/min"))
 	b.recordGoal(hasGoals, atMost("rows examined"+each, rows, maxMarginalRows, "/min"))
 	b.recordGoal(hasGoals, atLeast("reconnects"+each, reconnects, minHourlyReconnects, "/h"))
-	b.record("audits"+each, hourly("fairlead_bridge_cache_audits_total"), "/h")
+	b.record("cache checks"+each, hourly("fairlead_bridge_cache_audits_total"), "/h")
 	b.record("bridge CPU time"+each, 1000*(large.cpu.bridges-small.cpu.bridges)/added, "ms/min")
 	b.record("database CPU time"+each, 1000*(large.cpu.database-small.cpu.database)/added, "ms/min")
 	b.record("live memory"+each, 1024*(large.liveMiB()-small.liveMiB())/added, "KiB")

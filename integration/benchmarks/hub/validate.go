@@ -46,7 +46,7 @@ func (b *bench) validateStubs(ctx context.Context, period time.Duration) error {
 		compare("sessions", "", (*window).sessions),
 		compare("statements", "/min", func(w *window) float64 { return w.database.statements }),
 		compare("rows outside the cache", "", (*window).rowsOutsideCache),
-		compare("cache rows for each audit", "", (*window).cacheRowsPerAudit),
+		compare("cache rows for each check", "", (*window).cacheRowsPerCheck),
 		compare("forwarded series", "", func(w *window) float64 { return w.series }),
 		compare("goroutines", "", func(w *window) float64 { return w.after.sum("go_goroutines") }),
 		compare("live heap and stacks", "MiB", (*window).liveMiB),
@@ -70,9 +70,9 @@ func (w *window) rowsOutsideCache() (rows float64) {
 	return rows
 }
 
-// cacheRowsPerAudit returns the rows read from the cache tables, divided by the audited accounts. The total is not
+// cacheRowsPerCheck returns the rows read from the cache tables, divided by the checked accounts. The total is not
 // comparable, because the time of day selects those accounts, and their number varies by a quarter between windows.
-func (w *window) cacheRowsPerAudit() (rows float64) {
+func (w *window) cacheRowsPerCheck() (rows float64) {
 	for _, s := range w.statements {
 		if s.usesCache() {
 			rows += s.rows

@@ -29,7 +29,7 @@ func BenchmarkDigest(b *testing.B) {
 		for i := range accounts {
 			wg.Go(func() {
 				if count, _, err := fx.writer.Digest(b.Context(), fmt.Sprint("account-", i), podGroup,
-					cache.VerifyRateLimited); err != nil || count != rows {
+					cache.VerifyNever); err != nil || count != rows {
 					b.Errorf("%d, %v", count, err)
 				}
 			})

@@ -30,19 +30,10 @@ func (Discard) Digests(context.Context, []string, cats.Type) (map[string]store.D
 	return map[string]store.Digest{}, nil
 }
 
-// AuditDigests returns no digests.
-func (Discard) AuditDigests(context.Context, map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error) {
-	return map[string][]*linkv1.Digest{}, nil
-}
-
 // GroupDigests returns no digests.
-func (Discard) GroupDigests(context.Context, map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error) {
-	return map[string][]*linkv1.Digest{}, nil
-}
-
-// TypesWithoutLinkTable returns no types.
-func (Discard) TypesWithoutLinkTable(context.Context, []cats.Type) ([]cats.Type, error) {
-	return nil, nil
+func (Discard) GroupDigests(context.Context, map[string][]*linkv1.Group, []cats.Type) (
+	digests map[string][]*linkv1.Digest, withoutLinkTable []cats.Type, err error) {
+	return nil, nil, nil
 }
 
 // CreateLinkTable creates nothing.

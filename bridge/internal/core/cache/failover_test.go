@@ -61,7 +61,7 @@ func testReadOnlyServer(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	// Fill the pool with idle connections.
 	for range 8 {
 		b.waitFor("digests are read", func() bool {
-			_, _, err := b.writer.Digest(t.Context(), "a", podGroup, cache.VerifyRateLimited)
+			_, _, err := b.writer.Digest(t.Context(), "a", podGroup, cache.VerifyNever)
 			return err == nil
 		})
 	}

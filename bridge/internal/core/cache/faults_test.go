@@ -247,7 +247,7 @@ func testDroppedTable(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	epoch := b.attach("a")
 	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "1"))
 	b.Exec(t, "DROP TABLE cats_v1_pod, cats_v1_pod_rel")
-	if count, _, err := b.writer.Digest(t.Context(), "a", podGroup, cache.VerifyRateLimited); err != nil || count != 0 {
+	if count, _, err := b.writer.Digest(t.Context(), "a", podGroup, cache.VerifyNever); err != nil || count != 0 {
 		t.Errorf("digest of a missing table: %d, %v", count, err)
 	}
 	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "1"))
@@ -343,7 +343,7 @@ func testStoppedWriter(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if err := submit(); !errors.Is(err, cache.ErrStopped) {
 		t.Errorf("submit after stop: %v", err)
 	}
-	if _, _, err := w.Digest(t.Context(), "a", podGroup, cache.VerifyRateLimited); !errors.Is(err, cache.ErrStopped) {
+	if _, _, err := w.Digest(t.Context(), "a", podGroup, cache.VerifyNever); !errors.Is(err, cache.ErrStopped) {
 		t.Errorf("digest after stop: %v", err)
 	}
 	_, err := w.Sweep(must.Context(t, time.Minute), store.Fence{Account: "a"}, podGroup, []string{"web/x"})

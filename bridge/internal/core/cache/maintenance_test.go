@@ -125,9 +125,6 @@ func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			w.ForgetTables()
 			return calls["Sweep"](f)
 		},
-		"TypesWithoutLinkTable": func(store.Fence) (any, error) {
-			return w.TypesWithoutLinkTable(ctx, []cats.Type{"job"})
-		},
 		"RetainRows": func(f store.Fence) (any, error) {
 			d.Exec(t, `INSERT INTO fairlead_return VALUES ('a', 'release', 'preparing', '', 1)`)
 			defer d.Exec(t, "DELETE FROM fairlead_return")
@@ -138,8 +135,10 @@ func testStatementFailures(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			}
 			return unchanged, err
 		},
-		"AuditDigests": func(store.Fence) (any, error) {
-			return w.AuditDigests(ctx, map[string][]*linkv1.Group{"a": {podGroup}})
+		"GroupDigests": func(store.Fence) (any, error) {
+			groups := map[string][]*linkv1.Group{"a": {podGroup}}
+			digests, withoutLinkTable, err := w.GroupDigests(ctx, groups, []cats.Type{"job"})
+			return []any{digests, withoutLinkTable}, err
 		},
 	})
 	for name, call := range calls {

@@ -18,7 +18,7 @@ type metrics struct {
 	rejectedChanges                                 prometheus.Counter
 	fencedWrites                                    prometheus.Counter
 	failedWrites                                    prometheus.Counter
-	verifiedEntries, auditedAccounts                prometheus.Counter
+	verifiedEntries                                 prometheus.Counter
 	retries                                         *prometheus.CounterVec
 	transactionDuration                             prometheus.Histogram
 	writesPerTransaction                            prometheus.Histogram
@@ -57,7 +57,6 @@ func newMetrics(r prometheus.Registerer, q *writeQueue, workers int) *metrics {
 		failedWrites: counter("failed_total", "Writes that failed with a permanent database error and restarted their session's cache sync."),
 		verifiedEntries: counter("verified_total",
 			"Rows and links read in full for comparison with the cluster."),
-		auditedAccounts: counter("audits_total", "Accounts whose cached rows were read for a batched consistency check."),
 		retries: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: metricsNamespace,
 			Subsystem: "cache",
@@ -105,7 +104,7 @@ func newMetrics(r prometheus.Registerer, q *writeQueue, workers int) *metrics {
 			func() float64 { return value(q.currentStats()) })
 	}
 	r.MustRegister(m.rowsCommitted, m.linksCommitted, m.skippedRows, m.skippedLinks, m.workerTime, m.deletesCommitted,
-		m.rejectedChanges, m.fencedWrites, m.auditedAccounts,
+		m.rejectedChanges, m.fencedWrites,
 		m.failedWrites, m.verifiedEntries, m.retries, m.transactionDuration, m.writesPerTransaction, m.busyWorkers,
 		limit, gauge("bytes", "Bytes of inventory queued or being written.", func(s queueStats) float64 {
 			return float64(s.bytes)

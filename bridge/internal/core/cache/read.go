@@ -3,13 +3,9 @@ package cache
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-
-	"golang.org/x/time/rate"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -26,8 +22,6 @@ type VerifyMode uint8
 const (
 	// VerifyNever trusts the stored hashes, which can be read from an index without reading the rows.
 	VerifyNever VerifyMode = iota
-	// VerifyRateLimited verifies the rows if Options.VerifyEntriesPerSecond allows it.
-	VerifyRateLimited
 	// VerifyAlways always verifies the rows.
 	VerifyAlways
 )
@@ -46,9 +40,7 @@ func (w *Writer) Digest(ctx context.Context, account string, g *linkv1.Group, mo
 	} else {
 		d, err = w.digestBatcher.fetch(ctx, w.linkTable(t), true, w.relAgentName(account, rel))
 	}
-	w.verifyLimiter.SetLimit(rate.Limit(w.opts.VerifyEntriesPerSecond / max(w.opts.BridgeCount(), 1)))
-	if err != nil || d.Count == 0 || mode == VerifyNever || mode == VerifyRateLimited &&
-		!w.verifyLimiter.AllowN(time.Now(), int(min(d.Count, math.MaxInt32))) {
+	if err != nil || d.Count == 0 || mode == VerifyNever {
 		return d.Count, d.XOR, err
 	}
 	w.metrics.verifiedEntries.Add(float64(d.Count))

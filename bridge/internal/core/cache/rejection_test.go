@@ -167,7 +167,7 @@ func testCollationCollisions(t *testing.T, _ *storetest.Server, d *storetest.DB)
 		t.Errorf("entries %v, %v", entries, err)
 	}
 	if count, _, err := b.writer.Digest(t.Context(), "a", &linkv1.Group{Type: "applications"},
-		cache.VerifyRateLimited); err != nil || count != 2 {
+		cache.VerifyNever); err != nil || count != 2 {
 		t.Errorf("digest counts %d, %v", count, err)
 	}
 	b.mustWrite("a", epoch, deleteRowChange(app("x")))

@@ -30,7 +30,7 @@ func testSnapshotResync(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b.mustWrite("a", epoch, changes...)
 	b.mustWrite("b", other, putRowChange("b", podKey("p"), "1"))
 	b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('strange/id', 'a/KubernetesCoreCachingAgent[1/1]', REPEAT('0', 64), '{}', 1)`)
-	count, x, err := b.writer.Digest(ctx, "a", podGroup, cache.VerifyRateLimited)
+	count, x, err := b.writer.Digest(ctx, "a", podGroup, cache.VerifyNever)
 	if err != nil || count != 1201 || x != xorHashes(bodies...) {
 		t.Errorf("digest %d %x, want 1201 %x (%v)", count, x, xorHashes(bodies...), err)
 	}
@@ -45,7 +45,7 @@ func testSnapshotResync(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 		want ^= last
 	}
-	if count, x, err := b.writer.Digest(ctx, "a", links, cache.VerifyRateLimited); err != nil || count != 1200 ||
+	if count, x, err := b.writer.Digest(ctx, "a", links, cache.VerifyNever); err != nil || count != 1200 ||
 		x != want {
 		t.Errorf("digest of links %d %x, want 1200 %x (%v)", count, x, want, err)
 	}
@@ -161,7 +161,7 @@ func testConcurrentDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			for j := range i % 5 {
 				want ^= xorHashes(renderBody(account, podKey(fmt.Sprint(j)), "1"))
 			}
-			if count, x, err := b.writer.Digest(t.Context(), account, podGroup, cache.VerifyRateLimited); err != nil ||
+			if count, x, err := b.writer.Digest(t.Context(), account, podGroup, cache.VerifyNever); err != nil ||
 				count != uint64(i%5) || x != want {
 				t.Errorf("account %s: %d %x, want %d %x (%v)", account, count, x, i%5, want, err)
 			}

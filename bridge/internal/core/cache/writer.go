@@ -11,7 +11,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/time/rate"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -44,13 +43,11 @@ type Options struct {
 	PolicyForAccount func(account string) *linkv1.CachePolicy
 	// MaxApplications and MaxLinks are per-account limits. The defaults are 10,000 and 5,000,000.
 	MaxApplications, MaxLinks int
-	// VerifyEntriesPerSecond is how many rows and links per second Digest verifies against their stored hashes. The
-	// default is
-	// 1,000, and a negative value disables verification.
+	// VerifyEntriesPerSecond is how many rows and links per second FindEditedGroups reads. The default is 1,000, and a
+	// negative value disables it.
 	VerifyEntriesPerSecond int
 	// BridgeCount returns the number of running bridges. VerifyEntriesPerSecond is divided evenly among them. If
-	// BridgeCount is
-	// nil, the count is 1.
+	// BridgeCount is nil, the count is 1.
 	BridgeCount func() int
 	Log         *slog.Logger
 	// Metrics registers the writer's metrics. It may be nil.
@@ -76,8 +73,6 @@ type Writer struct {
 	customResources customResourceIndex
 	quotas          *quotaTracker
 	metrics         *metrics
-	// verifyLimiter limits the rate at which Digest reads full rows. Reads of only the index are not limited.
-	verifyLimiter *rate.Limiter
 
 	layoutMu sync.Mutex
 	layout   tableLayout
@@ -118,18 +113,9 @@ func New(opts Options) *Writer {
 	if opts.Store != nil {
 		w.dialect = opts.Store.Dialect()
 	}
-	// Start with an empty token bucket, because all row groups are compared at the same time when a bridge starts.
-	w.verifyLimiter = rate.NewLimiter(rate.Limit(opts.VerifyEntriesPerSecond),
-		verifyLimiterBurstSize(opts.VerifyEntriesPerSecond))
-	w.verifyLimiter.AllowN(time.Now(), w.verifyLimiter.Burst())
 	w.metrics = newMetrics(opts.Metrics, w.queue, opts.WorkerCount)
 	return w
 }
-
-// verifyLimiterBurstSize returns the burst size of verifyLimiter: the number of rows that the rate allows in five
-// minutes, which
-// is the default check interval. A larger row group is verified only with VerifyAlways.
-func verifyLimiterBurstSize(perSecond int) int { return perSecond * 300 }
 
 // Write is one batch of an account's changes.
 type Write struct {

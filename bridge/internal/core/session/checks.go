@@ -49,13 +49,13 @@ func (s *Service) Run(ctx context.Context) error {
 
 // runCacheChecks checks and repairs the cache until ctx is canceled.
 func (s *Service) runCacheChecks(ctx context.Context) {
+	if s.cfg.IsPolling {
+		return
+	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { s.runAudits(ctx) })
-	wg.Go(func() { s.runLossChecks(ctx) })
-	wg.Go(func() { s.runPolledRowScans(ctx) })
 	wg.Go(func() { s.runRepairs(ctx) })
-	_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.newApplicationCheck())
+	s.cacheChecks.Run(ctx)
 }
 
 // RemoveAccount makes all sessions stop serving an account that is being removed. A session normally also discards the

@@ -73,7 +73,7 @@ func TestRestore_IsRepairedDespiteFailedWrite(t *testing.T) {
 	marks := &recordingMarks{returned: make(chan string, 1000)}
 	w, storage := newFaultyFixture(t, func(c *session.Config) {
 		c.DatabaseMarks = marks
-		c.CacheCheckInterval, c.ApplicationCheckInterval = time.Hour, time.Hour
+		c.CacheCheckInterval, c.CacheTickInterval = time.Hour, time.Hour
 	})
 	agent := joinAccounts(w, "a", 1).agents[0]
 	reads := marks.restoreReads.Load()

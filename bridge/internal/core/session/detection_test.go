@@ -73,7 +73,7 @@ func (f *fakeFleet) damageAll(group cats.Group, each damage) map[accountGroup]da
 
 func TestCacheCheck_FindsLostRow(t *testing.T) {
 	t.Parallel()
-	limits := limitBySize{50: 10 * time.Second, 51: time.Hour, 2000: time.Hour}
+	limits := limitBySize{50: 10 * time.Second, 51: 11 * time.Minute, 2000: time.Hour}
 	forEachSize(t, limits, func(t *testing.T, size int, limit time.Duration) {
 		f := startFakeFleet(t, size, defaultTickInterval)
 		f.expectRepair(limit, map[accountGroup]damage{{f.accounts[7], podRows}: {lostRows: 1}})
@@ -104,7 +104,7 @@ func TestCacheCheck_FindsEmptiedTable(t *testing.T) {
 
 func TestCacheCheck_FindsEmptiedTableOfRareKind(t *testing.T) {
 	t.Parallel()
-	limits := limitBySize{50: 10 * time.Second, 51: 5 * time.Minute, 2000: 5 * time.Minute}
+	limits := limitBySize{50: 10 * time.Second, 51: 10 * time.Second, 2000: 10 * time.Second}
 	forEachSize(t, limits, func(t *testing.T, size int, limit time.Duration) {
 		f := startFakeFleet(t, size, defaultTickInterval)
 		f.expectRepair(limit, loseRows(f.accounts, rareRows))
@@ -123,7 +123,7 @@ func TestCacheCheck_FindsEvictedApplication(t *testing.T) {
 // An edit in one account is no evidence for the others, so editing all accounts measures the slowest.
 func TestCacheCheck_FindsEditedBody(t *testing.T) {
 	t.Parallel()
-	limits := limitBySize{50: 31 * time.Second, 51: 23*time.Hour + time.Minute, 2000: 23*time.Hour + time.Minute}
+	limits := limitBySize{50: 31 * time.Second, 51: 12 * time.Hour, 2000: 23*time.Hour + time.Minute}
 	forEachSize(t, limits, func(t *testing.T, size int, limit time.Duration) {
 		tickInterval := defaultTickInterval
 		if limit > time.Hour {
@@ -153,10 +153,11 @@ func TestCacheCheck_IdleCost(t *testing.T) {
 		unreadPeriod time.Duration
 	}
 	limits := map[int]limit{
-		1:    {statementsPerHour: 4340, rowsPerHour: 161_500, unreadPeriod: 10 * time.Second},
-		50:   {statementsPerHour: 57_200, rowsPerHour: 7_905_000, unreadPeriod: 10 * time.Second},
-		51:   {statementsPerHour: 2170, rowsPerHour: 156_500, unreadPeriod: time.Hour},
-		2000: {statementsPerHour: 3260, rowsPerHour: 905_000, unreadPeriod: time.Hour},
+		1:    {statementsPerHour: 3900, rowsPerHour: 158_000, unreadPeriod: 10 * time.Second},
+		50:   {statementsPerHour: 53_200, rowsPerHour: 7_720_000, unreadPeriod: 10 * time.Second},
+		51:   {statementsPerHour: 1800, rowsPerHour: 126_000, unreadPeriod: 11 * time.Minute},
+		100:  {statementsPerHour: 1800, rowsPerHour: 132_000, unreadPeriod: 25 * time.Minute},
+		2000: {statementsPerHour: 3120, rowsPerHour: 775_000, unreadPeriod: time.Hour},
 	}
 	forEachSize(t, limits, func(t *testing.T, size int, limit limit) {
 		const hours = 2
@@ -178,6 +179,9 @@ func TestCacheCheck_IdleCost(t *testing.T) {
 			statements, rows, d.cost.wholeRows/hours, d.longestUnread)
 		if statements > limit.statementsPerHour || rows > limit.rowsPerHour || d.longestUnread > limit.unreadPeriod {
 			t.Errorf("the limits are %+v", limit)
+		}
+		if d.cost.comparisons > 0 {
+			t.Errorf("the checks of an undamaged cache started %d comparisons", d.cost.comparisons)
 		}
 	})
 }

@@ -94,6 +94,7 @@ const maxPendingEvents = 1000
 func (sess *session) applyEvent(n link.Note) {
 	sess.updateResync(n)
 	sess.updateRepair(n)
+	sess.reportDifference(n)
 	sess.service.pending.observeEvent(n)
 	sess.service.metrics.observeEvent(n)
 	switch n.What {
@@ -128,9 +129,6 @@ func (sess *session) applyEvent(n link.Note) {
 		}
 		return
 	case link.NoteDiffers:
-		if n.IsUnexpected {
-			sess.service.auditEvidence.recordDifference(n.Account, catslink.RowGroupFromProto(n.Group))
-		}
 		wasInSync := sess.accounts.get(n.Account).rowGroups.isInSync(catslink.RowGroupFromProto(n.Group))
 		sess.setRowGroupInSync(n.Account, n.Group, false)
 		if !wasInSync {

@@ -50,3 +50,12 @@ func (s *Service) TakeOver(account string, epoch uint64) {
 func (s *Service) RemoveAccountsWithoutAgent(ctx context.Context, names ...string) {
 	newActionRunner(&session{service: s, log: s.cfg.Log}).removeAccountsWithoutAgent(ctx, names)
 }
+
+// CountGroupsInSync returns the number of row groups that a cache check of the account reads.
+func (s *Service) CountGroupsInSync(account string) int {
+	sess := s.cachingSession(account)
+	if sess == nil {
+		return 0
+	}
+	return len(sess.GroupsToCheck(account))
+}

@@ -54,7 +54,7 @@ func (r fakeRecords) count(group cats.Group) uint64 {
 func (r fakeRecords) Groups() (groups []*linkv1.Group) {
 	for group := range fakeGroupSizes {
 		if r.count(group) > 0 {
-			groups = append(groups, catslink.GroupToProto(group))
+			groups = append(groups, catslink.RowGroupToProto(group))
 		}
 	}
 	slices.SortFunc(groups, func(a, b *linkv1.Group) int {
@@ -64,7 +64,7 @@ func (r fakeRecords) Groups() (groups []*linkv1.Group) {
 }
 
 func (r fakeRecords) Digest(g *linkv1.Group) (count, xor uint64) {
-	return r.count(catslink.GroupFromProto(g)), 0
+	return r.count(catslink.RowGroupFromProto(g)), 0
 }
 
 func (fakeRecords) Page(*linkv1.Group, string, int) []*linkv1.Entry     { return nil }
@@ -84,7 +84,11 @@ type damage struct {
 }
 
 // databaseCost counts SQL statements, and the index entries and whole rows that they read.
-type databaseCost struct{ statements, indexEntries, wholeRows int }
+type databaseCost struct {
+	statements, indexEntries, wholeRows int
+	// comparisons delay the writes of their accounts.
+	comparisons int
+}
 
 func (c databaseCost) rows() int { return c.indexEntries + c.wholeRows }
 
@@ -151,8 +155,9 @@ func (d *fakeDatabase) repair(key accountGroup) {
 func (d *fakeDatabase) Digest(_ context.Context, account string, g *linkv1.Group,
 	mode cache.VerifyMode) (count, xor uint64, err error) {
 	defer d.lock()()
-	key := accountGroup{account, catslink.GroupFromProto(g)}
+	key := accountGroup{account, catslink.RowGroupFromProto(g)}
 	d.cost.statements++
+	d.cost.comparisons++
 	count = d.readIndex(account, key.group)
 
 	found := d.damaged[key]
@@ -175,31 +180,20 @@ func (d *fakeDatabase) Digests(_ context.Context, accounts []string, t cats.Type
 	return digests, nil
 }
 
-func (d *fakeDatabase) AuditDigests(ctx context.Context,
-	groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error) {
-	return d.GroupDigests(ctx, groups)
-}
-
-func (d *fakeDatabase) GroupDigests(_ context.Context,
-	groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error) {
+func (d *fakeDatabase) GroupDigests(_ context.Context, groups map[string][]*linkv1.Group,
+	_ []cats.Type) (map[string][]*linkv1.Digest, []cats.Type, error) {
 	defer d.lock()()
 	digests := map[string][]*linkv1.Digest{}
 	groupCount := 0
 	for account, list := range groups {
 		groupCount += len(list)
 		for _, g := range list {
-			digest := &linkv1.Digest{Group: g, Count: d.readIndex(account, catslink.GroupFromProto(g))}
+			digest := &linkv1.Digest{Group: g, Count: d.readIndex(account, catslink.RowGroupFromProto(g))}
 			digests[account] = append(digests[account], digest)
 		}
 	}
 	d.cost.statements += 1 + countStatements(groupCount, 1000)
-	return digests, nil
-}
-
-func (d *fakeDatabase) TypesWithoutLinkTable(context.Context, []cats.Type) ([]cats.Type, error) {
-	defer d.lock()()
-	d.cost.statements++
-	return nil, nil
+	return digests, nil, nil
 }
 
 func (d *fakeDatabase) PopulatedGroups(context.Context) (map[cats.Group]bool, error) {
@@ -226,7 +220,7 @@ func (d *fakeDatabase) FindEditedGroups(ctx context.Context, account string) (ed
 	var delay time.Duration
 	d.mu.Lock()
 	for _, g := range groups {
-		group := catslink.GroupFromProto(g)
+		group := catslink.RowGroupFromProto(g)
 		count := int(fakeRecords(account).count(group))
 		d.cost.statements++
 		d.cost.wholeRows += count
@@ -253,8 +247,9 @@ func (d *fakeDatabase) StoredGroups(_ context.Context, account string) ([]*linkv
 func (d *fakeDatabase) Entries(_ context.Context, _ string, g *linkv1.Group) (entries []*linkv1.Entry, err error) {
 	defer d.lock()()
 	d.cost.statements++
-	if catslink.GroupFromProto(g) == applicationRows {
-		entries = []*linkv1.Entry{{Key: "/a", Hash: 1}, {Key: "/b", Hash: 2}, {Key: "/c", Hash: 4}, {Key: "/d", Hash: 7}}
+	if catslink.RowGroupFromProto(g) == applicationRows {
+		entries = []*linkv1.Entry{{Key: "/a", Hash: 1}, {Key: "/b", Hash: 2},
+			{Key: "/c", Hash: 4}, {Key: "/d", Hash: 7}}
 	}
 	d.cost.wholeRows += len(entries)
 	return entries, nil
@@ -271,7 +266,7 @@ func (d *fakeDatabase) FindOrphanedRows(_ context.Context, accounts []string) (m
 	found := map[string][]*linkv1.Group{}
 	for key, damage := range d.damaged {
 		if damage.hasPolledRows && slices.Contains(accounts, key.account) {
-			found[key.account] = append(found[key.account], catslink.GroupToProto(key.group))
+			found[key.account] = append(found[key.account], catslink.RowGroupToProto(key.group))
 		}
 	}
 	return found, nil
@@ -281,7 +276,7 @@ func (d *fakeDatabase) DeleteOrphanedRows(_ context.Context, fence store.Fence,
 	g *linkv1.Group) (deleted int, err error) {
 	defer d.lock()()
 	d.cost.statements++
-	key := accountGroup{fence.Account, catslink.GroupFromProto(g)}
+	key := accountGroup{fence.Account, catslink.RowGroupFromProto(g)}
 	if !d.damaged[key].hasPolledRows {
 		return 0, nil
 	}

@@ -45,20 +45,19 @@ func startFakeFleet(t *testing.T, size int, tickInterval time.Duration) *fakeFle
 
 	log := slog.New(slog.DiscardHandler)
 	service := New(Config{
-		BridgeName:               "bridge",
-		Accounts:                 accounts.New(accounts.Options{}),
-		Directory:                directory.New(directory.Options{Log: log}),
-		Cache:                    f.database,
-		Fences:                   f.database,
-		DatabaseMarks:            f.database,
-		AuditThreshold:           DefaultAuditThreshold,
-		ApplicationCheckInterval: tickInterval,
-		HeartbeatInterval:        7 * 24 * time.Hour,
-		MaxSessionAge:            -1,
-		Log:                      log,
+		BridgeName:        "bridge",
+		Accounts:          accounts.New(accounts.Options{}),
+		Directory:         directory.New(directory.Options{Log: log}),
+		Cache:             f.database,
+		Fences:            f.database,
+		DatabaseMarks:     f.database,
+		FleetSize:         func() int { return size },
+		CacheTickInterval: tickInterval,
+		HeartbeatInterval: 7 * 24 * time.Hour,
+		MaxSessionAge:     -1,
+		Log:               log,
 	})
 	service.ticker.tokenRevision = func() uint64 { return 0 }
-	service.fleetSize = func() int { return size }
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -66,7 +65,9 @@ func startFakeFleet(t *testing.T, size int, tickInterval time.Duration) *fakeFle
 		cancel()
 		wg.Wait()
 	})
-	wg.Go(func() { service.runCacheChecks(ctx) })
+	wg.Go(func() { service.runRepairs(ctx) })
+	f.wait(time.Millisecond) // Loops that wake at the same simulated instant would run in a random order.
+	wg.Go(func() { service.cacheChecks.Run(ctx) })
 	for first := range min(size, maxFakeAgents) {
 		var served []string
 		for i := first; i < size; i += maxFakeAgents {
@@ -77,7 +78,8 @@ func startFakeFleet(t *testing.T, size int, tickInterval time.Duration) *fakeFle
 	}
 
 	f.wait(10 * time.Minute)
-	if synced := len(service.allHolders()); synced != size {
+	synced := len(checkedSessions{service}.CachedAccounts())
+	if synced != size {
 		t.Fatalf("%d of %d accounts are attached", synced, size)
 	}
 	return f

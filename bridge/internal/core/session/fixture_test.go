@@ -119,8 +119,9 @@ func newFixtureWith(t *testing.T, d *storetest.DB, name string, cacheOpts cache.
 	cfg := session.Config{BridgeName: name, Authenticator: identity.NewAgentAuthenticator(w.agentAuthConfig(log)),
 		InStreamAuthCertificate: w.proofCertificate,
 		Accounts:                w.registry, Directory: w.directory, Fences: s, Cache: writer, Metrics: w.metrics,
-		Router:           w.router,
-		RejectionTracker: rejected.New(s, name, log), CacheCheckInterval: checkInterval,
+		Router:             w.router,
+		RejectionTracker:   rejected.New(s, name, log),
+		CacheCheckInterval: checkInterval, IsCacheCheckIntervalFixed: true,
 		ReconnectGracePeriod: 50 * time.Millisecond, TakeoverDelay: 3 * time.Second, Log: log}
 	configure(&cfg)
 	w.service = session.New(cfg)

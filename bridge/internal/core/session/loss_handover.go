@@ -13,15 +13,8 @@ const lastPollPeriod = 2 * time.Minute
 
 // recentHandovers holds the accounts that are within lastPollPeriod. It outlasts their sessions.
 type recentHandovers struct {
-	mu        sync.Mutex
-	byAccount map[string]handover
-}
-
-type handover struct {
-	attachedAt time.Time
-	// wasPolled is true once rows of Clouddriver's polling were deleted. Only such rows distinguish a handover from the
-	// restart of an agent that replaced the built-in account long ago.
-	wasPolled bool
+	mu         sync.Mutex
+	attachedAt map[string]time.Time
 }
 
 // recordAttach starts the period. A reconnect or a repair neither ends nor extends it.
@@ -31,49 +24,27 @@ func (h *recentHandovers) recordAttach(account string, result store.AttachResult
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.byAccount == nil {
-		h.byAccount = map[string]handover{}
+	if h.attachedAt == nil {
+		h.attachedAt = map[string]time.Time{}
 	}
-	entry := h.byAccount[account]
-	entry.attachedAt = time.Now()
-	h.byAccount[account] = entry
+	h.attachedAt[account] = time.Now()
 }
 
-// recordPolledRows does nothing outside of the period, so that a Clouddriver that keeps polling cannot prolong it.
-func (h *recentHandovers) recordPolledRows(account string) {
+// lastPollEnd returns when the account's period ends, or the zero time if the account has none.
+func (h *recentHandovers) lastPollEnd(account string) time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	entry, found := h.byAccount[account]
-	if !found {
-		return
+	attachedAt, isRecent := h.attachedAt[account]
+	if !isRecent {
+		return time.Time{}
 	}
-	entry.wasPolled = true
-	h.byAccount[account] = entry
+	return attachedAt.Add(lastPollPeriod)
 }
 
-func (h *recentHandovers) contains(account string) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	_, found := h.byAccount[account]
-	return found
-}
-
-func (h *recentHandovers) polledAccounts() []string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	var accounts []string
-	for account, entry := range h.byAccount {
-		if entry.wasPolled {
-			accounts = append(accounts, account)
-		}
-	}
-	return accounts
-}
+func (h *recentHandovers) contains(account string) bool { return !h.lastPollEnd(account).IsZero() }
 
 func (h *recentHandovers) expire(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	maps.DeleteFunc(h.byAccount, func(_ string, entry handover) bool {
-		return now.Sub(entry.attachedAt) >= lastPollPeriod
-	})
+	maps.DeleteFunc(h.attachedAt, func(_ string, at time.Time) bool { return now.Sub(at) >= lastPollPeriod })
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/catslink"
+	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -23,6 +25,7 @@ const (
 	recentLossPeriod     = time.Minute
 	// fleetRepairInterval limits the cost of constant damage.
 	fleetRepairInterval = 5 * time.Minute
+	lossWriteTimeout    = 20 * time.Second
 )
 
 type recentLoss struct {
@@ -30,23 +33,37 @@ type recentLoss struct {
 	at        time.Time
 }
 
-// queueLoss handles a comparison that found lost rows. Clouddriver routinely evicts the applications of other accounts,
-// so such a loss only makes the next check read the account.
+// lossRecorder implements cachecheck.Repairs. Only runRepairs uses its maps.
+type lossRecorder struct {
+	service *Service
+	// recentLosses holds each account's loss, for recentLossPeriod.
+	recentLosses map[string]recentLoss
+	// agentMarkedAt holds when all accounts of an agent process were marked, for fleetRepairInterval.
+	agentMarkedAt    map[string]time.Time
+	fleetMarkedAt    time.Time
+	needsFleetRepair atomic.Bool
+}
+
+func newLossRecorder(s *Service) *lossRecorder {
+	return &lossRecorder{service: s, recentLosses: map[string]recentLoss{}, agentMarkedAt: map[string]time.Time{}}
+}
+
+// RequestAll implements cachecheck.Repairs.
+func (c *lossRecorder) RequestAll() { c.needsFleetRepair.Store(true) }
+
+// queueLoss handles a comparison that found lost rows. Clouddriver routinely evicts applications, so their loss needs
+// no repair.
 func (s *Service) queueLoss(n link.Note) {
-	if !s.repairsCache() {
-		return
+	isEviction := catslink.RowGroupFromProto(n.Group) == cats.Group{Type: cats.Applications}
+	if s.repairsCache() && !isEviction {
+		s.pending.losses.Add(n.Account)
 	}
-	if isApplicationRows(catslink.RowGroupFromProto(n.Group)) {
-		s.pending.lossSuspects.Add(n.Account)
-		return
-	}
-	s.pending.losses.Add(n.Account)
 }
 
 // recordLosses records the queued losses. The next call retries after an error.
-func (c *lossChecker) recordLosses(ctx context.Context) error {
+func (c *lossRecorder) recordLosses(ctx context.Context) error {
 	s := c.service
-	ctx, cancel := context.WithTimeout(ctx, lossCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lossWriteTimeout)
 	defer cancel()
 	maps.DeleteFunc(c.recentLosses, func(_ string, l recentLoss) bool { return time.Since(l.at) > recentLossPeriod })
 	s.handovers.expire(time.Now())
@@ -64,7 +81,7 @@ func (c *lossChecker) recordLosses(ctx context.Context) error {
 			s.pending.losses.Add(sess.accountsWithRepairState()...)
 		}
 	}
-	if !c.needsFleetRepair {
+	if !c.needsFleetRepair.Load() {
 		return nil
 	}
 	if err := s.cfg.Fences.MarkAllRowsLost(ctx); err != nil {
@@ -72,13 +89,13 @@ func (c *lossChecker) recordLosses(ctx context.Context) error {
 	}
 	s.cfg.Log.Warn("the cache has lost a table or the rows of many accounts, so all accounts will be repaired")
 	c.fleetMarkedAt = time.Now()
-	c.needsFleetRepair = false
-	return c.requestRecordedRepairs(ctx)
+	c.needsFleetRepair.Store(false)
+	return c.StartRecorded(ctx)
 }
 
 // escalateLosses decides whether the fleet needs a repair. If not, it returns one account of each agent process whose
 // accounts all need a repair.
-func (c *lossChecker) escalateLosses() (representatives []string) {
+func (c *lossRecorder) escalateLosses() (representatives []string) {
 	maps.DeleteFunc(c.agentMarkedAt, func(_ string, at time.Time) bool { return time.Since(at) > fleetRepairInterval })
 	if time.Since(c.fleetMarkedAt) < fleetRepairInterval {
 		return nil
@@ -88,7 +105,7 @@ func (c *lossChecker) escalateLosses() (representatives []string) {
 		byProcess[loss.processID] = append(byProcess[loss.processID], account)
 	}
 	if len(byProcess) >= minFleetLossAgents {
-		c.needsFleetRepair = true
+		c.RequestAll()
 		return nil
 	}
 
@@ -112,7 +129,7 @@ func (sess *session) accountsWithRepairState() (accounts []string) {
 	return accounts
 }
 
-func (c *lossChecker) recordLoss(ctx context.Context, account string) error {
+func (c *lossRecorder) recordLoss(ctx context.Context, account string) error {
 	sess := c.service.cachingSession(account)
 	if sess == nil || sess.expectsMissingRows(account) {
 		return nil
@@ -129,8 +146,11 @@ func (c *lossChecker) recordLoss(ctx context.Context, account string) error {
 	return nil
 }
 
-// requestRecordedRepairs requests the repair of this bridge's accounts for which any bridge has recorded a loss.
-func (c *lossChecker) requestRecordedRepairs(ctx context.Context) error {
+// StartRecorded implements cachecheck.Repairs.
+func (c *lossRecorder) StartRecorded(ctx context.Context) error {
+	if !c.service.repairsCache() {
+		return nil
+	}
 	lost, err := c.service.cfg.Fences.AccountsWithLostRows(ctx)
 	for account := range lost {
 		if sess := c.service.cachingSession(account); sess != nil {

@@ -9,14 +9,14 @@ import (
 )
 
 func TestLoss_OfOneAgentRepairsOnlyItsAccounts(t *testing.T) {
-	c := &lossChecker{recentLosses: map[string]recentLoss{"other": {processID: "small"}},
+	c := &lossRecorder{recentLosses: map[string]recentLoss{"other": {processID: "small"}},
 		agentMarkedAt: map[string]time.Time{}}
 	for i := range 100 {
 		c.recentLosses[fmt.Sprint(i)] = recentLoss{processID: "large"}
 	}
 	for _, want := range []int{1, 0} {
-		if got := c.escalateLosses(); len(got) != want || c.needsFleetRepair {
-			t.Errorf("agents = %v, fleet = %t, want only %d agents", got, c.needsFleetRepair, want)
+		if got := c.escalateLosses(); len(got) != want || c.needsFleetRepair.Load() {
+			t.Errorf("agents = %v, fleet = %t, want only %d agents", got, c.needsFleetRepair.Load(), want)
 		}
 	}
 }

@@ -22,17 +22,17 @@ func (fakeMarks) Return([]byte)      {}
 func (fakeMarks) LastRestore() int64 { return 0 }
 
 // startLossBridge starts a bridge on which only the check for lost rows can repair anything.
-func startLossBridge(t *testing.T, d *storetest.DB, name string, auditThreshold int, opts cache.Options) *fixture {
+func startLossBridge(t *testing.T, d *storetest.DB, name string, fleetSize int, opts cache.Options) *fixture {
 	return newFixtureWith(t, d, name, opts, func(c *session.Config) {
 		c.DatabaseMarks = fakeMarks{}
-		c.AuditThreshold = auditThreshold
+		c.FleetSize = func() int { return fleetSize }
 		c.CacheCheckInterval = 24 * time.Hour
-		c.ApplicationCheckInterval = checkInterval
+		c.CacheTickInterval = checkInterval
 	})
 }
 
-func joinAccounts(w *fixture, prefix string, count int) *auditedFleet {
-	f := &auditedFleet{fixture: w}
+func joinAccounts(w *fixture, prefix string, count int) *syncedFleet {
+	f := &syncedFleet{fixture: w}
 	for i := range count {
 		agent := newSimulatedAgent(w, fmt.Sprint(prefix, i))
 		agent.put(newWorkload("web", 3)...)
@@ -67,7 +67,7 @@ func (w *fixture) expectRepair(what string, damage func(), agents ...*simulatedA
 func TestLoss_RepairsSmallFleet(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
-	f := joinAccounts(startLossBridge(t, d, "b", 0, cache.Options{}), "a", 2)
+	f := joinAccounts(startLossBridge(t, d, "b", smallFleet, cache.Options{}), "a", 2)
 	rowTables, linkTables, err := f.store.CacheTables(t.Context())
 	must.NoError(t, err)
 
@@ -91,7 +91,7 @@ func TestLoss_RepairsSmallFleet(t *testing.T) {
 func TestLoss_IsFoundUnderChurnAndPendingUntilRepaired(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
-	f := joinAccounts(startLossBridge(t, d, "b", 0, cache.Options{}), "a", 1)
+	f := joinAccounts(startLossBridge(t, d, "b", smallFleet, cache.Options{}), "a", 1)
 	agent := f.agents[0]
 	agent.step(func(time.Time) { agent.machine.NotLive(agent.account, "service") }) // The repair cannot end.
 	isPending := func() bool {
@@ -116,7 +116,7 @@ func TestLoss_IsFoundUnderChurnAndPendingUntilRepaired(t *testing.T) {
 func TestLoss_IgnoresChurnRejectionsAndEvictions(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
-	f := joinAccounts(startLossBridge(t, d, "b", 0, cache.Options{}), "a", 1)
+	f := joinAccounts(startLossBridge(t, d, "b", smallFleet, cache.Options{}), "a", 1)
 	agent := f.agents[0]
 	epoch := agent.lastEpoch()
 
@@ -142,8 +142,8 @@ func TestLoss_IgnoresChurnRejectionsAndEvictions(t *testing.T) {
 func TestLoss_InManyAccountsRepairsAllBridges(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
-	first := joinAccounts(startLossBridge(t, d, "first", 1, cache.Options{}), "a", 11)
-	second := joinAccounts(startLossBridge(t, d, "second", 1, cache.Options{}), "b", 1)
+	first := joinAccounts(startLossBridge(t, d, "first", largeFleet, cache.Options{}), "a", 11)
+	second := joinAccounts(startLossBridge(t, d, "second", largeFleet, cache.Options{}), "b", 1)
 
 	damage := func() { d.Exec(t, "DELETE FROM cats_v1_service WHERE agent LIKE 'a%'") }
 	second.expectRepair("a loss at another bridge", func() { first.expectRepair("a loss", damage, first.agents...) },
@@ -153,8 +153,8 @@ func TestLoss_InManyAccountsRepairsAllBridges(t *testing.T) {
 func TestLoss_FillsAnotherTableNamespaceAfterResume(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
-	f := joinAccounts(startLossBridge(t, d, "old", 1, cache.Options{}), "a", 2)
-	next := startLossBridge(t, d, "new", 1, cache.Options{TableNamespace: "blue"})
+	f := joinAccounts(startLossBridge(t, d, "old", largeFleet, cache.Options{}), "a", 2)
+	next := startLossBridge(t, d, "new", largeFleet, cache.Options{TableNamespace: "blue"})
 
 	next.expectRepair("the move", func() {
 		for _, agent := range f.agents {
@@ -167,28 +167,10 @@ func TestLoss_FillsAnotherTableNamespaceAfterResume(t *testing.T) {
 	}
 }
 
-func TestLoss_ReportsFailingCheckUntilItSucceeds(t *testing.T) {
-	t.Parallel()
-	d := storetest.Migrated(t)
-	f := newAuditedFleet(t, d)
-
-	d.Exec(t, "ALTER TABLE cats_v1_pod RENAME COLUMN body_hash TO other")
-	f.service.CheckLossAfterFailures(t.Context())
-	if got := f.service.AuditFindings(); len(got) != 1 || !strings.Contains(got[0].Text, "body_hash") {
-		t.Errorf("findings = %v", got)
-	}
-
-	d.Exec(t, "ALTER TABLE cats_v1_pod RENAME COLUMN other TO body_hash")
-	f.service.CheckLossAfterFailures(t.Context())
-	if got := f.service.AuditFindings(); len(got) != 0 {
-		t.Errorf("findings after the fix = %v", got)
-	}
-}
-
 func TestLoss_RepairEndsDespiteUnlistableKind(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
-	f := joinAccounts(startLossBridge(t, d, "b", 0, cache.Options{}), "a", 1)
+	f := joinAccounts(startLossBridge(t, d, "b", smallFleet, cache.Options{}), "a", 1)
 	agent := f.agents[0]
 	agent.step(func(time.Time) {
 		agent.machine.NotLive(agent.account, "service")

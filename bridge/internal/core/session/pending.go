@@ -15,8 +15,8 @@ import (
 // pendingAccounts holds the accounts that each loop must visit.
 type pendingAccounts struct {
 	verdicts, fences, assignments, repairs, settings dirty.Set
-	// losses holds the accounts that have lost rows. lossSuspects holds those that have lost only applications.
-	losses, lossSuspects dirty.Set
+	// losses holds the accounts that have lost rows.
+	losses dirty.Set
 }
 
 // observeEvent records a change in a session. The change may be based on state that a loop has already seen replaced.

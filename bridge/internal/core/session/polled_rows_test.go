@@ -15,7 +15,7 @@ func TestHandover_DeletesRowsOfLastPollBeforePeriodicCheck(t *testing.T) {
 	t.Parallel()
 	const account = "a0"
 	d := storetest.Migrated(t)
-	w := startLossBridge(t, d, "b", 0, cache.Options{})
+	w := startLossBridge(t, d, "b", smallFleet, cache.Options{})
 	fleet := joinAccounts(w, "a", 1)
 	must.NoError(t, w.store.AddReservations(t.Context(), []store.ReservationKey{{Name: account}},
 		builtin.ReasonMigrated))

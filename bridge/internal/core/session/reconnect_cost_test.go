@@ -31,7 +31,7 @@ func newCountedHub(t *testing.T, bridgeCount int) *countedHub {
 	h.proxy = h.db.NewFaultProxy(t)
 	disableChecks := func(c *session.Config) {
 		c.CacheCheckInterval = 24 * time.Hour
-		c.ApplicationCheckInterval = time.Hour
+		c.CacheTickInterval = time.Hour
 	}
 	for i := range bridgeCount {
 		h.bridges = append(h.bridges, newFixtureWith(t, h.proxy.DB, fmt.Sprint("b", i), cache.Options{}, disableChecks))

@@ -58,7 +58,7 @@ func testRepairsDamagedTables(t *testing.T, d *storetest.DB) {
 // application check can detect that.
 func testRepairsEvictedApplications(t *testing.T, d *storetest.DB) {
 	w := newFixtureWith(t, d, "b", cache.Options{}, func(c *session.Config) {
-		c.CacheCheckInterval, c.ApplicationCheckInterval = time.Hour, 50*time.Millisecond
+		c.CacheCheckInterval, c.CacheTickInterval = time.Hour, 50*time.Millisecond
 	})
 	mirrors := []*simulatedAgent{newSimulatedAgent(w, "a", allKinds()...), newSimulatedAgent(w, "b", allKinds()...)}
 	for _, m := range mirrors {

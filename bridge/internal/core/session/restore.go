@@ -72,8 +72,8 @@ func (sess *session) beginRepair(account string, result store.AttachResult) {
 
 func (r *cacheRepair) needsAttach(restore int64) bool { return r.hasLostRows || r.restore < restore }
 
-// isWaitingForRepair reports whether an account has lost rows and waits for its turn. An audit would start its resyncs
-// regardless of maxActiveRepairs. The caller holds the session lock.
+// isWaitingForRepair reports whether an account has lost rows and waits for its turn. The caller holds the
+// session lock.
 func (sess *session) isWaitingForRepair(account string) bool {
 	r := sess.accounts.get(account).repair
 	return r != nil && r.hasLostRows
@@ -100,6 +100,10 @@ func (s *Service) runRepairs(ctx context.Context) {
 	startedAt := map[string]time.Time{}
 	var previousRestore int64
 	for range wake.Every(ctx, repairInterval) {
+		if err := s.losses.recordLosses(ctx); err != nil {
+			s.cfg.Log.Debug("failed to record lost cache rows", "error", err)
+		}
+
 		restore := s.cfg.DatabaseMarks.LastRestore()
 		sessions := s.takeSessionsToRepair()
 		if restore != previousRestore {

@@ -193,22 +193,15 @@ func (sess *session) updateResync(n link.Note) {
 	}
 }
 
-// digestVerifyMode returns whether a digest is computed from the rows' contents or from their stored hashes. A resync
-// that a user requested verifies the contents of every row. The first comparison of a row group trusts the stored
-// hashes, because the rows were usually just written and the bridge is busy at startup. Later comparisons verify the
-// contents at a limited rate, unless the bridge verifies them separately.
+// digestVerifyMode returns whether a digest is computed from the rows' contents or from their stored hashes. The
+// contents are read if a cache check has found an edited row, or if a user has requested a resync.
 func (sess *session) digestVerifyMode(act link.ReadDigest) cache.VerifyMode {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	r := sess.resyncs[act.Account]
-	switch {
-	case act.Verify:
+	isResynced := r != nil && r.pendingRowGroups[catslink.RowGroupFromProto(act.Group)] != nil
+	if act.Verify || isResynced {
 		return cache.VerifyAlways
-	case r != nil && r.pendingRowGroups[catslink.RowGroupFromProto(act.Group)] != nil:
-		return cache.VerifyAlways
-	case act.First || sess.service.verifiesSeparately():
-		return cache.VerifyNever
-	default:
-		return cache.VerifyRateLimited
 	}
+	return cache.VerifyNever
 }

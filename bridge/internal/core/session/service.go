@@ -23,6 +23,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/cachecheck"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
@@ -60,14 +61,13 @@ type Config struct {
 	DynamicAccounts DynamicAccounts
 	// RejectionTracker records the accounts that agents declared and the bridge rejected. It may be nil.
 	RejectionTracker *rejected.Tracker
-	// CacheCheckInterval is how often the cache is compared with the cluster. It is also how often the bridge looks for
-	// rows that Clouddriver wrote while it polled the cluster itself. The default is 5 minutes.
-	CacheCheckInterval time.Duration
-	// AuditThreshold is the number of accounts above which audits replace those checks. Zero means never.
-	AuditThreshold int
-	// ApplicationCheckInterval is how often the bridge checks whether Clouddriver has changed the application rows, and
-	// whether other rows are lost. The default is 10 seconds.
-	ApplicationCheckInterval time.Duration
+	// CacheCheckInterval is the setting cache.checkInterval, and defaults to 5 minutes. IsCacheCheckIntervalFixed is
+	// true if a user has set it. CacheTickInterval is how often due cache checks run, and defaults to 10 seconds.
+	CacheCheckInterval        time.Duration
+	IsCacheCheckIntervalFixed bool
+	CacheTickInterval         time.Duration
+	// FleetSize returns the number of accounts on all bridges. The default is Accounts.Len.
+	FleetSize func() int
 	// ReconnectGracePeriod is how long an account stays reserved for the agent that cached it, after that agent
 	// disconnects. The default is 6 seconds, which is longer than an agent's reconnect delay.
 	//
@@ -136,12 +136,8 @@ type Service struct {
 	pending   pendingAccounts
 	declarers declarerIndex
 
-	// fleetSize returns the number of accounts on all bridges.
-	fleetSize func() int
-	// auditEvidence holds the signs that another program changes the cache tables.
-	auditEvidence auditEvidence
-	// lossCheckErr is set while the check for lost rows keeps failing.
-	lossCheckErr atomic.Pointer[error]
+	cacheChecks *cachecheck.Scheduler
+	losses      *lossRecorder
 	// settingsConflicts is the result of the last checkReplicaSettings.
 	settingsConflicts atomic.Pointer[map[conflictKey]settingsConflict]
 	handovers         recentHandovers
@@ -178,10 +174,13 @@ type Service struct {
 // New returns a Service for cfg, with defaults applied.
 func New(cfg Config) *Service {
 	cfg.CacheCheckInterval = cmp.Or(cfg.CacheCheckInterval, 5*time.Minute)
-	cfg.ApplicationCheckInterval = cmp.Or(cfg.ApplicationCheckInterval, 10*time.Second)
+	cfg.CacheTickInterval = cmp.Or(cfg.CacheTickInterval, 10*time.Second)
 	cfg.ReconnectGracePeriod, cfg.TakeoverDelay = cmp.Or(cfg.ReconnectGracePeriod, 6*time.Second),
 		cmp.Or(cfg.TakeoverDelay,
 			10*time.Second)
+	if cfg.FleetSize == nil {
+		cfg.FleetSize = cfg.Accounts.Len
+	}
 	s := &Service{
 		cfg:                  cfg,
 		routeID:              routeForBridge(cfg.BridgeName),
@@ -206,7 +205,8 @@ func New(cfg Config) *Service {
 		cachingSessions:      map[string]*session{},
 		wakeAssigner:         make(chan struct{}, 1),
 	}
-	s.fleetSize = cfg.Accounts.Len
+	s.losses = newLossRecorder(s)
+	s.cacheChecks = newCacheChecks(s)
 	s.ticker.tokenRevision = cfg.Authenticator.TokenRevision
 	s.updateHealth()
 	s.registerLimitMetric(cfg.Metrics)

@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -134,13 +133,6 @@ func (s *Service) cachingSession(account string) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.cachingSessions[account]
-}
-
-// allHolders returns the session that caches each account of this bridge.
-func (s *Service) allHolders() map[string]*session {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return maps.Clone(s.cachingSessions)
 }
 
 // replaceCachingSession makes sess the session that caches an account, and notifies the previous session that it must

@@ -57,10 +57,10 @@ func TestProber_NamesExistingTablesAndOwnsOnlyItsOwn(t *testing.T) {
 	if got := p.Probe().GetTableTypes(); !slices.Equal(got, []string{"replicaSet", string(store.MarkerType)}) {
 		t.Errorf("got the types %q", got)
 	}
-	audited, _, err := s.CacheTables(t.Context())
+	checked, _, err := s.CacheTables(t.Context())
 	must.NoError(t, err)
-	if slices.Contains(audited, markerTable) {
-		t.Errorf("audits would read the markers: %q", audited)
+	if slices.Contains(checked, markerTable) {
+		t.Errorf("cache checks would read the markers: %q", checked)
 	}
 	owned, err := s.FairleadTables(t.Context())
 	must.NoError(t, err)

@@ -193,3 +193,6 @@ func newFailureCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	}
 	return v
 }
+
+// CountFailure counts a failed read that another component runs periodically.
+func (d *Directory) CountFailure(name string) { d.databaseErrors.WithLabelValues(name).Inc() }

@@ -1,4 +1,4 @@
-package session
+package cachecheck
 
 import (
 	"context"
@@ -11,9 +11,6 @@ import (
 )
 
 const (
-	// maxSkippedChecks is how many checks in a row may skip an account. It bounds the delay for a change that affects
-	// only that account's rows.
-	maxSkippedChecks = 30
 	// maxApplicationListings limits the accounts whose applications one check lists.
 	maxApplicationListings = 500
 	// applicationListingTimeout keeps a backlog of writes, for which a listing waits, from delaying the next check.
@@ -29,23 +26,19 @@ type applicationSampler struct {
 	cache Cache
 	// mayBePolled reports whether a built-in account can write to an account's rows. Such an account is always read.
 	mayBePolled func(account string) bool
-	// intact holds the accounts whose rows matched their last comparison at the previous check.
-	intact map[string]intactAccount
+	// intact holds the accounts whose rows matched their last comparison at the previous check. Each value identifies
+	// that comparison, because each comparison allocates its digest.
+	intact map[string]*link.Rows
 	// applications holds the row hashes behind each digest. An application's row is the same in every account.
 	applications map[link.Rows][]uint64
 }
 
-type intactAccount struct {
-	// compared identifies the comparison, because each comparison allocates its digest.
-	compared      *link.Rows
-	skippedChecks int
-}
-
 // findChanged returns the stored digest of each account that does not match its last comparison. compared has the
-// result of link.Bridge.LastComparedDigest for each account.
-func (s *applicationSampler) findChanged(ctx context.Context,
-	compared map[string]*link.Rows) (map[string]link.Rows, error) {
-	sample, skipped := s.chooseSample(compared)
+// result of link.Bridge.LastComparedDigest for each account. The due accounts are always read, which bounds the delay
+// for a change that affects only one account.
+func (s *applicationSampler) findChanged(ctx context.Context, compared map[string]*link.Rows,
+	due []string) (map[string]link.Rows, error) {
+	sample, skipped := s.chooseSample(compared, due)
 	changed, err := s.readChanged(ctx, sample, compared)
 	if err != nil {
 		return nil, err
@@ -56,17 +49,13 @@ func (s *applicationSampler) findChanged(ctx context.Context,
 			return nil, err
 		}
 		maps.Copy(changed, others)
-		skipped = nil
 	}
 
-	intact := make(map[string]intactAccount, len(compared))
+	intact := make(map[string]*link.Rows, len(compared))
 	for account, digest := range compared {
 		if _, isChanged := changed[account]; !isChanged {
-			intact[account] = intactAccount{compared: digest}
+			intact[account] = digest
 		}
-	}
-	for _, account := range skipped {
-		intact[account] = intactAccount{compared: compared[account], skippedChecks: s.intact[account].skippedChecks + 1}
 	}
 	s.intact = intact
 	return changed, nil
@@ -74,11 +63,16 @@ func (s *applicationSampler) findChanged(ctx context.Context,
 
 // isSettled reports whether an account was intact at the previous check, and was neither written nor compared since.
 func (s *applicationSampler) isSettled(account string, compared *link.Rows) bool {
-	return compared != nil && s.intact[account].compared == compared
+	return compared != nil && s.intact[account] == compared
 }
 
 // chooseSample returns the accounts to read. The settled accounts among them have every application of the others.
-func (s *applicationSampler) chooseSample(compared map[string]*link.Rows) (sample, skipped []string) {
+func (s *applicationSampler) chooseSample(compared map[string]*link.Rows, due []string) (sample, skipped []string) {
+	isDue := make(map[string]bool, len(due))
+	for _, account := range due {
+		isDue[account] = true
+	}
+
 	covered := map[uint64]bool{}
 	for account, digest := range compared {
 		if !s.isSettled(account, digest) {
@@ -92,8 +86,7 @@ func (s *applicationSampler) chooseSample(compared map[string]*link.Rows) (sampl
 			covered[hash] = true
 		}
 		isCovered := isListed && len(covered) == coveredBefore
-		isDue := s.intact[account].skippedChecks >= maxSkippedChecks
-		if isCovered && !isDue && !s.mayBePolled(account) {
+		if isCovered && !isDue[account] && !s.mayBePolled(account) {
 			skipped = append(skipped, account)
 		} else {
 			sample = append(sample, account)
@@ -134,11 +127,11 @@ func (s *applicationSampler) listApplications(ctx context.Context) {
 	defer cancel()
 	known := make(map[link.Rows][]uint64, len(s.applications))
 	missing := map[link.Rows]string{}
-	for account, state := range s.intact {
-		if hashes, isListed := s.applications[*state.compared]; isListed {
-			known[*state.compared] = hashes
+	for account, digest := range s.intact {
+		if hashes, isListed := s.applications[*digest]; isListed {
+			known[*digest] = hashes
 		} else if len(missing) < maxApplicationListings {
-			missing[*state.compared] = account
+			missing[*digest] = account
 		}
 	}
 	s.applications = known

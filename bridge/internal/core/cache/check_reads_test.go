@@ -30,7 +30,7 @@ func expectEqual(t *testing.T, description string, got, want any) {
 	}
 }
 
-func testAuditDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testGroupDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newFixture(t, d, cache.Options{})
 	groups := map[string][]*linkv1.Group{}
 	for i := range 600 { // These accounts need several statements.
@@ -39,7 +39,7 @@ func testAuditDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b.putLinkedPod("a000")
 	b.putLinkedPod("a599")
 
-	audited, err := b.writer.AuditDigests(t.Context(), groups)
+	digests, _, err := b.writer.GroupDigests(t.Context(), groups, nil)
 	must.NoError(t, err)
 	for _, account := range []string{"a000", "a300", "a599"} {
 		var want []*linkv1.Digest
@@ -48,7 +48,7 @@ func testAuditDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			must.NoError(t, err)
 			want = append(want, &linkv1.Digest{Group: g, Count: count, Xor: xor})
 		}
-		expectEqual(t, account, audited[account], want)
+		expectEqual(t, account, digests[account], want)
 	}
 }
 
@@ -67,10 +67,10 @@ func testVerifiedDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	} {
 		before := digest(b, g, cache.VerifyAlways)
 		b.Exec(t, edit)
-		if digest(b, g, cache.VerifyRateLimited) == before || digest(unverified, g, cache.VerifyAlways) == before {
+		if digest(b, g, cache.VerifyAlways) == before || digest(unverified, g, cache.VerifyAlways) == before {
 			t.Errorf("a verified digest is unchanged after %q", edit)
 		}
-		if digest(b, g, cache.VerifyNever) != before || digest(unverified, g, cache.VerifyRateLimited) != before {
+		if digest(b, g, cache.VerifyNever) != before {
 			t.Errorf("a digest without verification has changed after %q", edit)
 		}
 	}
@@ -110,8 +110,8 @@ func testTableScans(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		t.Errorf("got the groups %v (%v) of another table namespace", groups, err)
 	}
 
-	for _, want := range [][]cats.Type{{"job"}, {}} {
-		types, err := b.writer.TypesWithoutLinkTable(ctx, []cats.Type{"pod", "job", "service"})
+	for _, want := range [][]cats.Type{{"job"}, nil} {
+		_, types, err := b.writer.GroupDigests(ctx, nil, []cats.Type{"pod", "job", "service"})
 		must.NoError(t, err)
 		expectEqual(t, "types without a link table", types, want)
 		must.NoError(t, b.writer.CreateLinkTable(ctx, "job"))

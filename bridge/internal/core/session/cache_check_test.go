@@ -1,10 +1,9 @@
 package session_test
 
 import (
-	"context"
 	"fmt"
+	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,46 +16,30 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// digestCountingCache counts the comparisons that agents start.
-type digestCountingCache struct {
-	session.Cache
-	digests atomic.Int64
-}
+// These sizes select the budget of the cache checks, whatever the number of agents in a test.
+const (
+	smallFleet = 1
+	largeFleet = 2000
+)
 
-func (c *digestCountingCache) Digest(ctx context.Context, account string, g *linkv1.Group,
-	mode cache.VerifyMode) (count, xor uint64, err error) {
-	c.digests.Add(1)
-	return c.Cache.Digest(ctx, account, g, mode)
-}
-
-// auditedFleet is a bridge with synced agents, on which no periodic check runs automatically.
-type auditedFleet struct {
+// syncedFleet is a bridge with synced agents.
+type syncedFleet struct {
 	*fixture
-	agents  []*simulatedAgent
-	counter digestCountingCache
+	agents []*simulatedAgent
 }
 
-func newAuditedFleet(t *testing.T, d *storetest.DB) *auditedFleet {
-	f := &auditedFleet{}
-	f.fixture = newFixtureWith(t, d, "b", cache.Options{VerifyEntriesPerSecond: 1_000_000}, func(c *session.Config) {
-		c.AuditThreshold = 1
+// newLargeFleet returns a bridge on which no account is due during a test, and no fence records a loss.
+func newLargeFleet(t *testing.T, d *storetest.DB) *syncedFleet {
+	w := newFixtureWith(t, d, "b", cache.Options{}, func(c *session.Config) {
+		c.FleetSize = func() int { return largeFleet }
 		c.CacheCheckInterval = 24 * time.Hour
-		c.ApplicationCheckInterval = time.Hour
-		f.counter.Cache = c.Cache
-		c.Cache = &f.counter
+		c.CacheTickInterval = checkInterval
 	})
-	for i := range 4 {
-		agent := newSimulatedAgent(f.fixture, fmt.Sprint("a", i))
-		agent.put(newWorkload("web", 2)...)
-		agent.markLive(allKinds()...)
-		f.agents = append(f.agents, agent)
-	}
-	f.waitForRepair("at first")
-	return f
+	return joinAccounts(w, "a", 4)
 }
 
 // waitForRepair waits until the tables match and no comparison is in progress.
-func (f *auditedFleet) waitForRepair(when string) {
+func (f *syncedFleet) waitForRepair(when string) {
 	for _, agent := range f.agents {
 		agent.waitForSync(when)
 		f.waitFor("every row group is compared "+when, func() bool {
@@ -71,34 +54,27 @@ func (m *simulatedAgent) countGroups() int {
 	return len(m.inventory.Groups())
 }
 
-func TestAudit_ReadsEachTableOnce(t *testing.T) {
+func TestCacheCheck_ReadsAllAccountsWithOneStatement(t *testing.T) {
 	t.Parallel()
-	d := storetest.Migrated(t)
-	proxy := d.NewFaultProxy(t)
-	f := newAuditedFleet(t, proxy.DB)
-	statementsBefore := len(proxy.Statements())
-	digestsBefore := f.counter.digests.Load()
+	proxy := storetest.Migrated(t).NewFaultProxy(t)
+	f := joinAccounts(startLossBridge(t, proxy.DB, "b", smallFleet, cache.Options{}), "a", 4)
+	before := len(proxy.Statements())
 
-	d.Exec(t, "DELETE FROM cats_v1_pod WHERE id LIKE '%-1-1'")
-	f.service.NewAuditRunner(t.Context())(60)
-
-	queries := 0
-	for _, statement := range proxy.Statements()[statementsBefore:] {
-		if strings.Contains(strings.ToLower(statement), "replicaset_rel") && strings.Contains(statement, "COUNT(") {
-			queries++
-		}
-	}
-	if queries != 1 {
-		t.Errorf("%d queries read the digests of one table, want 1", queries)
-	}
-
-	f.waitForRepair("after the audit")
-	if got := f.counter.digests.Load() - digestsBefore; got != 2*int64(len(f.agents)) {
-		t.Errorf("the agents sent %d digests, want one before and one after each repair", got)
+	var reads []string
+	f.waitFor("a check has read the digests", func() bool {
+		reads = slices.DeleteFunc(slices.Clone(proxy.Statements()[before:]), func(s string) bool {
+			return !strings.Contains(s, "COUNT(") || !strings.Contains(s, "UNION ALL")
+		})
+		return len(reads) > 1 // The first check may have been planned before the last account was in sync.
+	})
+	statement := strings.ToLower(reads[1])
+	linkReads := strings.Count(statement, "cats_v1_replicaset_rel")
+	if linkReads != 1 || !strings.Contains(statement, "cats_v1_pod") {
+		t.Errorf("the statement reads a link table %d times, want once along with the pods: %s", linkReads, statement)
 	}
 }
 
-func TestAudit_TableScansDoNotReadCurrentRows(t *testing.T) {
+func TestCacheCheck_TableScansDoNotReadCurrentRows(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
 	d.RequireMySQL(t, "handler counters")
@@ -137,33 +113,22 @@ func TestAudit_TableScansDoNotReadCurrentRows(t *testing.T) {
 	}
 }
 
-func TestAudit_RepairsDamageBeforeSchedule(t *testing.T) {
+func TestCacheCheck_RepairsDamageBeforeSchedule(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
-	f := newAuditedFleet(t, d)
-	runRounds := f.service.NewAuditRunner(t.Context())
+	f := newLargeFleet(t, d)
 
 	d.Exec(t, "DELETE FROM cats_v1_pod WHERE id LIKE '%-1-1'")
-	runRounds(0)
-	f.waitFor("the spot check repairs one account", func() bool {
-		return d.CountRows(t, "cats_v1_pod", "id LIKE '%-1-1'") > 0
-	})
-	runRounds(0)
-	f.waitForRepair("after one account differed")
+	f.waitForRepair("after rows were deleted")
 
-	runRounds = f.service.NewAuditRunner(t.Context())
-	for range 5 { // Use up the evidence, and wait until all accounts may be audited again.
-		runRounds(0)
-	}
 	d.Exec(t, "DROP TABLE cats_v1_service, cats_v1_service_rel")
-	runRounds(5)
 	f.waitForRepair("after a table was dropped")
 }
 
-func TestAudit_MovesRowsAfterCustomResourcesChange(t *testing.T) {
+func TestCacheCheck_MovesRowsAfterCustomResourcesChange(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
-	f := newAuditedFleet(t, d)
+	f := newLargeFleet(t, d)
 
 	for _, agent := range f.agents {
 		agent.step(func(now time.Time) {
@@ -176,34 +141,24 @@ func TestAudit_MovesRowsAfterCustomResourcesChange(t *testing.T) {
 			return len(f.registry.Declaration(agent.account).GetCustomResources()) > 0
 		})
 	}
-	f.service.NewAuditRunner(t.Context())(0)
 	f.waitFor("the rows of the previous caching agent are gone", func() bool {
 		return d.CountRows(t, "cats_v1_pod", "agent LIKE '%CoreCachingAgent%'") == 0
 	})
 	f.waitForRepair("after the move")
 }
 
-func TestAudit_VerificationRepairsEditedRows(t *testing.T) {
-	t.Parallel()
-	d := storetest.Migrated(t)
-	f := newAuditedFleet(t, d)
-
-	d.Exec(t, "UPDATE cats_v1_pod SET body = REPLACE(body, 'node', 'mode') WHERE id LIKE '%-1-0'")
-	d.Exec(t, "UPDATE cats_v1_replicaSet_rel SET rel_id = 'other' WHERE rel_id LIKE '%-1-0'")
-	f.service.VerifyAllAccounts(t.Context())
-	f.waitForRepair("after the verification")
-}
-
-func TestVerification_RepairsEditedRowsOfSmallFleet(t *testing.T) {
+func TestCacheCheck_RepairsEditedRows(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
 	w := newFixtureWith(t, d, "b", cache.Options{VerifyEntriesPerSecond: 1_000_000}, func(c *session.Config) {
-		c.AuditThreshold = session.DefaultAuditThreshold // Comparisons then trust the stored hashes.
+		c.IsCacheCheckIntervalFixed = false
+		c.CacheTickInterval = checkInterval
 		c.CacheCheckInterval = 5 * time.Second
 	})
 	f := joinAccounts(w, "a", 2)
 	f.agents[0].relistsToCatchUp.Store(true) // This agent sends a second digest before its snapshot.
 
 	d.Exec(t, "UPDATE cats_v1_pod SET body = REPLACE(body, 'node', 'mode') WHERE id LIKE '%-1-0'")
+	d.Exec(t, "UPDATE cats_v1_replicaSet_rel SET rel_id = 'other' WHERE rel_id LIKE '%-1-0'")
 	f.waitForRepair("after the edit")
 }

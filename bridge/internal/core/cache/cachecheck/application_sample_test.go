@@ -1,4 +1,4 @@
-package session
+package cachecheck
 
 import (
 	"context"
@@ -69,8 +69,8 @@ func TestApplicationSampler_FindsChangesWithFewReads(t *testing.T) {
 		}
 	}
 	sampler := &applicationSampler{cache: table, mayBePolled: func(account string) bool { return account == "0" }}
-	countChanged := func() int {
-		changed, err := sampler.findChanged(t.Context(), compared)
+	countChanged := func(due ...string) int {
+		changed, err := sampler.findChanged(t.Context(), compared, due)
 		must.NoError(t, err)
 		sampler.listApplications(t.Context())
 		return len(changed)
@@ -85,13 +85,8 @@ func TestApplicationSampler_FindsChangesWithFewReads(t *testing.T) {
 			evict(commonApplication)
 			repair(accounts - 1)
 		}, 1},
-		"a poll overwrites an account": {func() { table.hashes["0"][0]++ }, 1},
-		"one account loses its rows": {func() {
-			delete(table.hashes, "1")
-			for range maxSkippedChecks {
-				countChanged()
-			}
-		}, 1},
+		"a poll overwrites an account":             {func() { table.hashes["0"][0]++ }, 1},
+		"an account that is due has lost its rows": {func() { delete(table.hashes, "1") }, 1},
 	} {
 		repair(accounts)
 		countChanged()
@@ -100,7 +95,7 @@ func TestApplicationSampler_FindsChangesWithFewReads(t *testing.T) {
 			t.Fatalf("an idle check found %d changes with %d reads", got, table.reads)
 		}
 		c.change()
-		if got := countChanged(); got != c.want {
+		if got := countChanged("1"); got != c.want {
 			t.Errorf("%s: found %d changed accounts, want %d", name, got, c.want)
 		}
 	}
@@ -109,7 +104,7 @@ func TestApplicationSampler_FindsChangesWithFewReads(t *testing.T) {
 func TestApplicationSampler_ReportsFailedRead(t *testing.T) {
 	sampler := &applicationSampler{cache: &fakeApplicationTable{err: io.EOF},
 		mayBePolled: func(string) bool { return false }}
-	if _, err := sampler.findChanged(t.Context(), map[string]*link.Rows{"a": {}}); !errors.Is(err, io.EOF) {
+	if _, err := sampler.findChanged(t.Context(), map[string]*link.Rows{"a": {}}, nil); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want the error of the read", err)
 	}
 }

@@ -13,10 +13,10 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file has the reads of audits. Their results only select the row groups to compare.
+// This file has the reads of package cachecheck. Their results only select the row groups to compare.
 
-// auditedTable is a row table or a link table.
-type auditedTable struct {
+// checkedTable is a row table or a link table.
+type checkedTable struct {
 	name        string
 	isLinkTable bool
 }
@@ -27,23 +27,20 @@ const (
 	maxTablesPerStatement = 100
 )
 
-// AuditDigests is like GroupDigests, and counts an audit of each account.
-func (w *Writer) AuditDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest,
-	error) {
-	digests, err := w.GroupDigests(ctx, groups)
-	if err == nil {
-		w.metrics.auditedAccounts.Add(float64(len(groups)))
-	}
-	return digests, err
-}
-
 // GroupDigests returns the digests of the given row groups by account, based on the stored hashes. Accounts and tables
 // share statements. It does not wait for submitted writes.
-func (w *Writer) GroupDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest,
-	error) {
+//
+// It must list the tables, so it also returns those of the types that have a row table but no link table.
+func (w *Writer) GroupDigests(ctx context.Context, groups map[string][]*linkv1.Group, types []cats.Type) (
+	digests map[string][]*linkv1.Digest, withoutLinkTable []cats.Type, err error) {
 	exists, err := w.lowercaseTableNames(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	for _, t := range types {
+		if exists[strings.ToLower(w.rowTable(t))] && !exists[strings.ToLower(w.linkTable(t))] {
+			withoutLinkTable = append(withoutLinkTable, t)
+		}
 	}
 
 	byAccount := make(map[string][]*linkv1.Digest, len(groups))
@@ -65,21 +62,10 @@ func (w *Writer) GroupDigests(ctx context.Context, groups map[string][]*linkv1.G
 
 	for _, queries := range byTable.planStatements() {
 		if err := w.fillDigests(ctx, queries, byTable); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return byAccount, nil
-}
-
-// TypesWithoutLinkTable returns those of the types that have only a row table. It modifies the slice in place.
-func (w *Writer) TypesWithoutLinkTable(ctx context.Context, types []cats.Type) ([]cats.Type, error) {
-	exists, err := w.lowercaseTableNames(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(types, func(t cats.Type) bool {
-		return !exists[strings.ToLower(w.rowTable(t))] || exists[strings.ToLower(w.linkTable(t))]
-	}), nil
+	return byAccount, withoutLinkTable, nil
 }
 
 // CreateLinkTable creates the link table of a type, unless it exists.
@@ -101,20 +87,20 @@ func (w *Writer) lowercaseTableNames(ctx context.Context) (map[string]bool, erro
 }
 
 // locateGroup returns the table of a row group, and the value of its agent or rel_agent column.
-func (w *Writer) locateGroup(account string, g *linkv1.Group) (table auditedTable, cachingAgent string) {
+func (w *Writer) locateGroup(account string, g *linkv1.Group) (table checkedTable, cachingAgent string) {
 	t := cats.Type(g.GetType())
 	if g.GetRelType() == "" {
-		return auditedTable{name: w.rowTable(t)}, w.agentName(account, t)
+		return checkedTable{name: w.rowTable(t)}, w.agentName(account, t)
 	}
-	return auditedTable{name: w.linkTable(t), isLinkTable: true}, w.relAgentName(account, cats.Type(g.GetRelType()))
+	return checkedTable{name: w.linkTable(t), isLinkTable: true}, w.relAgentName(account, cats.Type(g.GetRelType()))
 }
 
 // digestsByTable holds the digests to read, by table and caching agent.
-type digestsByTable map[auditedTable]map[string]*linkv1.Digest
+type digestsByTable map[checkedTable]map[string]*linkv1.Digest
 
 // planStatements returns the queries of each statement. It sorts the tables, so that they are locked in one order.
 func (d digestsByTable) planStatements() (statements [][]store.DigestQuery) {
-	tables := slices.SortedFunc(maps.Keys(d), func(a, b auditedTable) int { return strings.Compare(a.name, b.name) })
+	tables := slices.SortedFunc(maps.Keys(d), func(a, b checkedTable) int { return strings.Compare(a.name, b.name) })
 	var queries []store.DigestQuery
 	groupCount := 0
 	for _, table := range tables {
@@ -144,7 +130,7 @@ func (w *Writer) fillDigests(ctx context.Context, queries []store.DigestQuery, b
 	}
 
 	for i, q := range queries {
-		digests := byTable[auditedTable{name: q.Table, isLinkTable: q.IsLinkTable}]
+		digests := byTable[checkedTable{name: q.Table, isLinkTable: q.IsLinkTable}]
 		for _, agent := range q.CachingAgents {
 			digests[agent].Count = found[i][agent].Count
 			digests[agent].Xor = found[i][agent].XOR

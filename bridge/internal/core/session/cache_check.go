@@ -1,0 +1,114 @@
+package session
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/cachecheck"
+	"github.com/fairlead/fairlead/internal/catslink"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// This file connects the sessions to the scheduler of the cache checks.
+
+func newCacheChecks(s *Service) *cachecheck.Scheduler {
+	return cachecheck.New(cachecheck.Options{
+		BridgeName: s.cfg.BridgeName,
+		Intervals: cachecheck.Intervals{Tick: s.cfg.CacheTickInterval, Check: s.cfg.CacheCheckInterval,
+			IsCheckFixed: s.cfg.IsCacheCheckIntervalFixed},
+		Cache:               s.cfg.Cache,
+		Sessions:            checkedSessions{s},
+		Repairs:             s.losses,
+		FleetSize:           s.cfg.FleetSize,
+		MayBePolled:         s.cfg.Accounts.BuiltIn().IsReported,
+		OnApplicationsError: func() { s.cfg.Directory.CountFailure("applications") },
+		Metrics:             s.cfg.Metrics,
+		Log:                 s.cfg.Log,
+	})
+}
+
+// CacheChecks returns the scheduler of this bridge's cache checks.
+func (s *Service) CacheChecks() *cachecheck.Scheduler { return s.cacheChecks }
+
+// checkedSessions implements cachecheck.Sessions.
+type checkedSessions struct{ service *Service }
+
+func (c checkedSessions) CachedAccounts() []string {
+	c.service.mu.Lock()
+	defer c.service.mu.Unlock()
+	return slices.Collect(maps.Keys(c.service.cachingSessions))
+}
+
+func (c checkedSessions) CachingSession(account string) cachecheck.Session {
+	if sess := c.service.cachingSession(account); sess != nil {
+		return sess
+	}
+	return nil
+}
+
+// digestPeriod implements link.BridgeConfig.AuditInterval.
+func (sess *session) digestPeriod() time.Duration {
+	if sess.service.cfg.IsPolling {
+		return 0
+	}
+	return sess.service.cacheChecks.DigestPeriod()
+}
+
+// hasStoredListFailures implements link.BridgeConfig.HasListFailures.
+func (sess *session) hasStoredListFailures(account string) bool {
+	stored, _ := sess.service.cfg.Accounts.Get(account)
+	return len(stored.Facts.GetListFailures()) > 0
+}
+
+// reportDifference passes on an event that suggests that another program has changed the cache.
+func (sess *session) reportDifference(n link.Note) {
+	if n.IsUnexpected || n.IsLoss {
+		sess.service.cacheChecks.ObserveDifference(n.Account, catslink.RowGroupFromProto(n.Group), n.IsLoss)
+	}
+}
+
+// GroupsToCheck implements cachecheck.Session.
+func (sess *session) GroupsToCheck(account string) []link.GroupSize {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if sess.isWaitingForRepair(account) {
+		return nil
+	}
+	return sess.stateMachine.GroupSizes(account)
+}
+
+// HasOwnTimers implements cachecheck.Session.
+func (sess *session) HasOwnTimers() bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return !sess.stateMachine.SupportsAudits()
+}
+
+// Update calls update with the state machine, like updateStateMachine.
+func (sess *session) Update(update func(now time.Time, machine *link.Bridge)) {
+	sess.updateStateMachine(func(now time.Time) { update(now, sess.stateMachine) })
+}
+
+// LastComparedDigest implements cachecheck.Session.
+func (sess *session) LastComparedDigest(account string, group *linkv1.Group) *link.Rows {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.stateMachine.LastComparedDigest(account, group)
+}
+
+// DeletePolledRows implements cachecheck.Session. It first compares a row group that is not known to be in sync.
+func (sess *session) DeletePolledRows(account string, groups []*linkv1.Group) {
+	sess.updateStateMachine(func(now time.Time) {
+		for _, g := range groups {
+			state := sess.accounts.get(account)
+			if !state.rowGroups.isInSync(catslink.RowGroupFromProto(g)) {
+				sess.stateMachine.RequestComparison(now, account, g)
+				continue
+			}
+			sess.pendingActions = append(sess.pendingActions,
+				link.Note{What: link.NoteAgreed, Account: account, Epoch: state.epoch, Group: g})
+		}
+	})
+}
