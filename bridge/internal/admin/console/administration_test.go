@@ -106,7 +106,7 @@ func checkFreezeRoles(f *fixture, u administrationUsers) {
 
 func liftFreeze(f *fixture, u administrationUsers) {
 	u.clickAndLoad(`[aria-label="Unfreeze prod-*"]`)
-	u.expectVisible("#released", "2 accounts and 1 group", "prod-eu-2 prod-us")
+	u.expectVisible("#unfrozen", "2 accounts and 1 group", "prod-eu-2 prod-us")
 	u.expectVisible("#still-frozen", "prod-eu-1")
 	u.inspect("unfreeze")
 	u.clickAndLoad("#save")

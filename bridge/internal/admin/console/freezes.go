@@ -147,10 +147,10 @@ func (t freezeTargets) match(patterns ...string) (accounts, groups []string) {
 type unfreezePage struct {
 	freezeRow
 
-	// Released lists the accounts that accept changes again, and StillFrozen those that another freeze covers.
-	Released, StillFrozen nameList
-	// ReleasedGroups and StillFrozenGroups are the same for groups.
-	ReleasedGroups, StillFrozenGroups []string
+	// Unfrozen lists the accounts that accept changes again, and StillFrozen those that another freeze covers.
+	Unfrozen, StillFrozen nameList
+	// UnfrozenGroups and StillFrozenGroups are the same for groups.
+	UnfrozenGroups, StillFrozenGroups []string
 }
 
 func (c *Console) handleConfirmUnfreeze(req *pageRequest) error {
@@ -179,15 +179,15 @@ func (c *Console) handleConfirmUnfreeze(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	split := func(names []string) (released, stillFrozen []string) {
+	split := func(names []string) (unfrozen, stillFrozen []string) {
 		isFrozen := func(name string) bool { return glob.MatchAny(otherPatterns, name) }
 		return slices.DeleteFunc(slices.Clone(names), isFrozen),
 			slices.DeleteFunc(names, func(name string) bool { return !isFrozen(name) })
 	}
 	accounts, groups := targets.match(pattern)
-	released, stillFrozen := split(accounts)
-	p.Released, p.StillFrozen = newNameList(released), newNameList(stillFrozen)
-	p.ReleasedGroups, p.StillFrozenGroups = split(groups)
+	unfrozen, stillFrozen := split(accounts)
+	p.Unfrozen, p.StillFrozen = newNameList(unfrozen), newNameList(stillFrozen)
+	p.UnfrozenGroups, p.StillFrozenGroups = split(groups)
 	return c.render(req, http.StatusOK, "unfreeze", page{Title: "Unfreeze " + pattern, ActiveTab: "freezes",
 		DisableAutoRefresh: true, Body: p})
 }

@@ -106,7 +106,7 @@ type refreshResult struct {
 // do returns the result of a running or recent refresh with token, and otherwise calls refresh.
 func (c *refreshCache) do(ctx context.Context, loginID, token string,
 	refresh func(context.Context, string) (sso.Tokens, error)) (sso.Tokens, error) {
-	result, isNew := c.claim(loginID, token)
+	result, isNew := c.findOrAdd(loginID, token)
 	if !isNew {
 		select {
 		case <-result.done:
@@ -133,9 +133,9 @@ func (c *refreshCache) do(ctx context.Context, loginID, token string,
 	return result.tokens, result.err
 }
 
-// claim returns the entry for token, and reports whether the caller must fill it. If the cache is full, the entry is
-// not shared.
-func (c *refreshCache) claim(loginID, token string) (result *refreshResult, isNew bool) {
+// findOrAdd returns the entry for token, and reports whether the caller must fill it. If the cache is full, the entry
+// is not shared.
+func (c *refreshCache) findOrAdd(loginID, token string) (result *refreshResult, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()

@@ -26,7 +26,7 @@ func (s *Server) ClaimRoleSync(ctx context.Context, _ *connect.Request[clouddriv
 	return ResponseOrUnavailable(&clouddriverv1.ClaimRoleSyncResponse{Id: id}, err)
 }
 
-// ReportRoleSync stores the state of a claimed role sync.
+// ReportRoleSync stores the state of a role sync that the plugin has acquired.
 func (s *Server) ReportRoleSync(ctx context.Context, request *connect.Request[clouddriverv1.ReportRoleSyncRequest],
 ) (*connect.Response[clouddriverv1.ReportRoleSyncResponse], error) {
 	m := request.Msg

@@ -23,7 +23,7 @@ func (h *Handler) ClaimInspection(ctx context.Context, _ *connect.Request[cloudd
 	return response, nil
 }
 
-// ReportInspection delivers the result of an inspection that the plugin claimed from any bridge.
+// ReportInspection delivers the result of an inspection that the plugin received from any bridge.
 func (h *Handler) ReportInspection(ctx context.Context, request *connect.Request[clouddriverv1.InspectionResult],
 ) (*connect.Response[clouddriverv1.ReportInspectionResponse], error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectionCallTimeout)

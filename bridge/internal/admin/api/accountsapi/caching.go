@@ -69,10 +69,10 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 	if err := checkRemoval(ctx, c.Registry, name); err != nil {
 		return nil, err
 	}
-	if err := c.checkRelease(ctx, r.Msg); err != nil {
+	if err := c.checkReturn(ctx, r.Msg); err != nil {
 		return nil, err
 	}
-	if err := c.restoreKubeconfigForRelease(ctx, name); err != nil {
+	if err := c.restoreKubeconfigForReturn(ctx, name); err != nil {
 		return nil, err
 	}
 	deleted, found, err := c.Registry.Return(ctx, name)
@@ -88,8 +88,8 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 	}), nil
 }
 
-// checkRelease returns an error if the built-in account does not match the account that it would take back.
-func (c *CachingHandler) checkRelease(ctx context.Context, r *adminv1.ReleaseAccountRequest) error {
+// checkReturn returns an error if the built-in account does not match the account that it would take back.
+func (c *CachingHandler) checkReturn(ctx context.Context, r *adminv1.ReleaseAccountRequest) error {
 	caller := admin.CallerFromContext(ctx)
 	if len(r.GetApprove()) > 0 && !caller.IsOperator() {
 		return caller.PermissionError("approving a difference requires the operator role")
@@ -100,8 +100,8 @@ func (c *CachingHandler) checkRelease(ctx context.Context, r *adminv1.ReleaseAcc
 	return handoverError(c.Handover.CheckExplicitReturn(ctx, caller.Actor(), r.GetName(), r.GetApprove()))
 }
 
-// restoreKubeconfigForRelease restores the kubeconfig that Clouddriver needs to serve the account itself.
-func (c *CachingHandler) restoreKubeconfigForRelease(ctx context.Context, name string) error {
+// restoreKubeconfigForReturn restores the kubeconfig that Clouddriver needs to serve the account itself.
+func (c *CachingHandler) restoreKubeconfigForReturn(ctx context.Context, name string) error {
 	if err := c.RestoreKubeconfig(ctx, admin.CallerFromContext(ctx).Actor(), name); err != nil {
 		return respond.Unavailable(fmt.Errorf(
 			"account %q was not released: failed to restore its kubeconfig in Clouddriver's database: %w", name, err))
@@ -129,7 +129,7 @@ func (c *CachingHandler) ResumeAccount(ctx context.Context,
 	name := r.Msg.GetName()
 	caller, resume := admin.CallerFromContext(ctx), c.Registry.ResumeAccount
 	if caller.ActsForTeam() {
-		if _, isReleased := c.Registry.ReturnedAccounts()[name]; isReleased {
+		if _, isReturned := c.Registry.ReturnedAccounts()[name]; isReturned {
 			return nil, caller.PermissionError(teamReleaseReason)
 		}
 		resume = c.Registry.Unpause // Another bridge may have just released the account.
@@ -193,7 +193,7 @@ func (c *CachingHandler) validateResync(name, kind string) error {
 		return connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("invalid kind %q; use a Clouddriver kind such as pod, replicaSet or Kind.group, as listed by \"fairlead account show\"", kind))
 	}
-	if since, released := c.Registry.ReturnedAccounts()[name]; released {
+	if since, isReturned := c.Registry.ReturnedAccounts()[name]; isReturned {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
 			"account %q was released to Clouddriver's built-in provider at %s; run \"fairlead account resume %s\" to serve it through its agent again", name, since.UTC().Format(time.RFC3339), shell.Quote(name)))
 	}
