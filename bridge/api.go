@@ -211,8 +211,8 @@ func (a *adminPart) newServer() (*admin.Server, error) {
 	})
 }
 
-// adaptToCacheMode returns the admin API for the bridge's cache.mode. As a method of adminPart, its signature would slow
-// the compilation of every package that imports this one (see package adminclient).
+// adaptToCacheMode returns the admin API for the bridge's cache.mode. As a method of adminPart, its signature would
+// slow the compilation of every package that imports this one (see package adminclient).
 func adaptToCacheMode(handlers adminHandlers, isPolling bool) adminv1connect.AdminServiceHandler {
 	if isPolling {
 		return pollingapi.Handler{AdminServiceHandler: handlers}

@@ -8,7 +8,7 @@
 // Problems returns the list behind "fairlead status", the console and the metrics. Extend turns that list into the
 // report of "fairlead doctor": it adds entries, and never changes or removes one.
 //
-// The package keeps its path, because released function signatures contain its types.
+// Finding and Profile keep their fields and methods, because released function signatures contain them.
 package doctor
 
 import (
@@ -171,7 +171,7 @@ func Extend(ctx context.Context, problems []Finding, target *Target) []Finding {
 }
 
 // Merge returns the findings of both lists, the most severe first. It keeps every error and warning. If a check has an
-// error or a warning in one list, Merge omits the other list's claim that the check has passed or was skipped.
+// error or a warning in one list, Merge omits the other list's result that the check has passed or was skipped.
 func Merge(first, second []Finding) []Finding {
 	merged := slices.Concat(withoutContradictions(first, second), withoutContradictions(second, first))
 	SortBySeverity(merged)

@@ -5,7 +5,7 @@
 // uppercase. For example, database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE. The earlier names of renamed keys
 // are in aliases.go.
 //
-// The package keeps its path, because released function signatures contain its types.
+// Config and Key keep their fields and methods, because released function signatures contain them.
 package config
 
 import (
