@@ -250,7 +250,7 @@ func (a *actionRunner) saveClusterInfo(ctx context.Context, account string) {
 func (a *actionRunner) deletePolledRows(ctx context.Context, n link.Note) {
 	deleted, err := a.cache().DeleteOrphanedRows(ctx, store.Fence{
 		Account:        n.Account,
-		HolderInstance: a.session.instanceID(),
+		HolderInstance: a.session.InstanceID(),
 		Epoch:          n.Epoch,
 	}, n.Group)
 	switch {

@@ -118,7 +118,7 @@ func (as *assigner) reconcileComponent(accounts []string, fences map[string]stor
 	plan := replicas.Plan(planInput, func(instance string) bool { return !isNew(instance) })
 	for _, m := range plan {
 		for _, sess := range standby[m.Account] {
-			if sess.instanceID() == m.To {
+			if sess.InstanceID() == m.To {
 				takeoverEpoch := fences[m.Account].Epoch
 				if m.From == "" {
 					takeoverEpoch = 0 // With 0, the attach succeeds only if no agent caches the account.
@@ -155,9 +155,9 @@ func (as *assigner) assignUnplannedAccounts(standby map[string][]*session, fence
 	for account, sessions := range standby {
 		since, vacant := as.uncachedSince[account]
 		for _, sess := range sessions {
-			isHolder := fences[account].HolderInstance == sess.instanceID() &&
+			isHolder := fences[account].HolderInstance == sess.InstanceID() &&
 				!slices.ContainsFunc(as.service.cfg.Directory.Sessions(account), func(s *store.Agent) bool {
-					return s.InstanceID == sess.instanceID() && s.BridgeName != as.service.cfg.BridgeName
+					return s.InstanceID == sess.InstanceID() && s.BridgeName != as.service.cfg.BridgeName
 				})
 			if isHolder || vacant && now.Sub(since) >= as.service.cfg.ReconnectGracePeriod+fallbackAttachDelay {
 				as.assign(sess, fences[account], account, 0)
@@ -168,9 +168,9 @@ func (as *assigner) assignUnplannedAccounts(standby map[string][]*session, fence
 }
 
 func (as *assigner) assign(sess *session, fence store.Fence, account string, takeoverEpoch uint64) {
-	sess.log.Info("assigned the account's caching to an agent", "account", account, "agent", sess.agentName(), "previous_holder",
+	sess.log.Info("assigned the account's caching to an agent", "account", account, "agent", sess.AgentName(), "previous_holder",
 		fence.HolderInstance, "previous_epoch", fence.Epoch)
-	sess.requestAttach(account, takeoverEpoch)
+	sess.RequestAttach(account, takeoverEpoch)
 }
 
 // instanceIDs returns the sorted, distinct instance IDs of sessions.
@@ -189,7 +189,7 @@ func (as *assigner) standbySessions(accounts []string) map[string][]*session {
 	standby := map[string][]*session{}
 	for _, account := range accounts {
 		for _, d := range as.service.declarers.find(account) {
-			if !d.session.isOnStandby(account) {
+			if !d.session.IsOnStandby(account) {
 				continue
 			}
 			if as.service.cfg.Accounts.PauseReason(account) != "" {
@@ -202,7 +202,7 @@ func (as *assigner) standbySessions(accounts []string) map[string][]*session {
 	return standby
 }
 
-func (sess *session) isOnStandby(account string) bool {
+func (sess *session) IsOnStandby(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	return !sess.draining && sess.accounts.get(account).isOnStandby
@@ -217,7 +217,7 @@ const releaseFencesTimeout = 3 * time.Second
 func (sess *session) releaseFences(accounts []string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(sess.ctx), releaseFencesTimeout)
 	defer cancel()
-	if err := sess.service.cfg.Fences.ReleaseFences(ctx, sess.instanceID(), accounts); err != nil {
+	if err := sess.service.cfg.Fences.ReleaseFences(ctx, sess.InstanceID(), accounts); err != nil {
 		sess.log.Debug("failed to release the accounts of a stopped agent", "error", err)
 	}
 	sess.service.pending.assignments.Add(accounts...)

@@ -182,8 +182,8 @@ func (b *balancer) rebalance(ctx context.Context, now time.Time) {
 	b.lastDrainAt = now
 	to := b.service.listRedirectTargets()
 	for _, sess := range local[:min(n, len(local))] {
-		b.drainedAt[sess.instanceID()] = now
-		sess.drain(to.next(), "another bridge has fewer agents")
+		b.drainedAt[sess.InstanceID()] = now
+		sess.Drain(to.next(), "another bridge has fewer agents")
 	}
 	b.service.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(local))
 }
@@ -236,7 +236,7 @@ func (b *balancer) checkDrainedAgents(local []*session, now time.Time) bool {
 	}
 	isLocal := map[string]bool{}
 	for _, sess := range local {
-		isLocal[sess.instanceID()] = true
+		isLocal[sess.InstanceID()] = true
 	}
 	moved, returned := 0, 0
 	for instance, at := range b.drainedAt {

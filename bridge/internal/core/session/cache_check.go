@@ -86,11 +86,6 @@ func (sess *session) HasOwnTimers() bool {
 	return !sess.stateMachine.SupportsAudits()
 }
 
-// Update calls update with the state machine, like updateStateMachine.
-func (sess *session) Update(update func(now time.Time, machine *link.Bridge)) {
-	sess.updateStateMachine(func(now time.Time) { update(now, sess.stateMachine) })
-}
-
 // LastComparedDigest implements cachecheck.Session.
 func (sess *session) LastComparedDigest(account string, group *linkv1.Group) *link.Rows {
 	sess.mu.Lock()

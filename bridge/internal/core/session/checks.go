@@ -69,7 +69,7 @@ func (s *Service) RemoveAccount(account string) {
 	_, released := s.cfg.Accounts.ReturnedAccounts()[account]
 	entry, _ := s.cfg.Accounts.Get(account)
 	for _, sess := range s.allSessions() {
-		if !released && s.cfg.Accounts.HasClusterConflict(account, sess.instanceID()) {
+		if !released && s.cfg.Accounts.HasClusterConflict(account, sess.InstanceID()) {
 			continue
 		}
 		served := sess.servesAccount(account)
@@ -104,7 +104,7 @@ func (s *Service) checkFences(ctx context.Context) {
 	var accounts []string
 	for _, account := range s.pending.fences.Take() {
 		for _, d := range s.declarers.find(account) {
-			own := store.Fence{Account: account, HolderInstance: d.session.instanceID(),
+			own := store.Fence{Account: account, HolderInstance: d.session.InstanceID(),
 				Epoch: d.session.epoch(account)}
 			if own.Epoch != 0 && own != s.cfg.Directory.Fence(account) {
 				suspects = append(suspects, attach{d.session, own})
@@ -179,7 +179,7 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	registry := sess.service.cfg.Accounts
 	account := d.GetName()
 	isLost := registry.IsLostToForeignGroup(sess.identity, sess.service.cfg.DynamicAccounts, account)
-	isOutdated := registry.IsRejectionOutdated(sess.service.cfg.DynamicAccounts, account, sess.instanceID())
+	isOutdated := registry.IsRejectionOutdated(sess.service.cfg.DynamicAccounts, account, sess.InstanceID())
 
 	sess.mu.Lock()
 	defer sess.mu.Unlock()

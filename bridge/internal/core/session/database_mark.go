@@ -21,7 +21,7 @@ type DatabaseMarks interface {
 // which makes the agent available for operations.
 func (sess *session) receiveDatabaseMark(hello *linkv1.Hello) {
 	marks := sess.service.cfg.DatabaseMarks
-	if marks == nil || sess.agentInfo() != nil {
+	if marks == nil || sess.AgentInfo() != nil {
 		return
 	}
 	marks.Return(hello.GetDatabaseMark())

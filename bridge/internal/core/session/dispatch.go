@@ -36,6 +36,11 @@ func (sess *session) updateStateMachine(update func(now time.Time)) {
 	sess.wakeWorkers(hasActions, hasEvents)
 }
 
+// Update is updateStateMachine for other packages.
+func (sess *session) Update(update func(now time.Time, machine *link.Bridge)) {
+	sess.updateStateMachine(func(now time.Time) { update(now, sess.stateMachine) })
+}
+
 // wakeWorkers wakes the action runner and the notifier if they have work.
 func (sess *session) wakeWorkers(hasActions, hasEvents bool) {
 	if hasActions {

@@ -10,7 +10,7 @@ import (
 // registerInDirectory records in the directory that the agent is connected.
 func (sess *session) registerInDirectory() {
 	d := sess.service.cfg.Directory
-	d.AddSession(sess.id, sess.agentInfo(), sess.identity, func(reason string) {
+	d.AddSession(sess.id, sess.AgentInfo(), sess.identity, func(reason string) {
 		sess.updateStateMachine(func(now time.Time) {
 			sess.stateMachine.Close(now, linkv1.Close_CODE_RETRY, reason, 0)
 		})

@@ -42,7 +42,7 @@ func (s *Service) Rebalance(ctx context.Context) { newBalancer(s).rebalance(ctx,
 // TakeOver makes the standby sessions of an account take it from the holder of an epoch, as the assigner does.
 func (s *Service) TakeOver(account string, epoch uint64) {
 	for _, d := range s.declarers.find(account) {
-		d.session.requestAttach(account, epoch)
+		d.session.RequestAttach(account, epoch)
 	}
 }
 

@@ -74,7 +74,7 @@ func (sess *session) admitHandoverCheck(ctx context.Context, check *linkv1.Hando
 	if reason := sess.identity.DenialReason(check.GetAccount()); reason != "" {
 		return errors.New(reason)
 	}
-	if link.Capability(sess.agentInfo().GetCapability()) < link.HandoverChecks {
+	if link.Capability(sess.AgentInfo().GetCapability()) < link.HandoverChecks {
 		return errHandoverAgentTooOld
 	}
 
@@ -104,7 +104,7 @@ func (sess *session) checkForeignGroups(ctx context.Context, assign *linkv1.Assi
 		return fmt.Errorf("cannot read the account's labels: %w", err)
 	}
 
-	candidate := accounts.Candidate{Name: assign.GetAccount(), Zone: sess.agentInfo().GetZone(), Labels: labels}
+	candidate := accounts.Candidate{Name: assign.GetAccount(), Zone: sess.AgentInfo().GetZone(), Labels: labels}
 	reason, err := sess.service.cfg.Accounts.CheckAssignment(ctx, sess.identity, candidate)
 	if reason != "" {
 		return errors.New(reason)

@@ -134,14 +134,14 @@ func (c *lossRecorder) recordLoss(ctx context.Context, account string) error {
 	if sess == nil || sess.expectsMissingRows(account) {
 		return nil
 	}
-	fence := store.Fence{Account: account, HolderInstance: sess.instanceID(), Epoch: sess.epoch(account)}
+	fence := store.Fence{Account: account, HolderInstance: sess.InstanceID(), Epoch: sess.epoch(account)}
 	isNew, err := c.service.cfg.Fences.MarkRowsLost(ctx, fence)
 	if err != nil || !isNew {
 		return err
 	}
 
 	sess.log.Warn("the account has lost cached rows and will be repaired", "account", account)
-	c.recentLosses[account] = recentLoss{processID: sess.processID(), at: time.Now()}
+	c.recentLosses[account] = recentLoss{processID: sess.ProcessID(), at: time.Now()}
 	sess.requestRepair(account)
 	return nil
 }

@@ -265,8 +265,8 @@ var rejectionCases = []rejectionCase{
 			f.attacker.mustSend(helloFrame("evil", nil, "mine-a", "yours"))
 			f.attacker.awaitClose(linkv1.Close_CODE_PROTOCOL)
 		}},
-	{message: "SessionUp.hello", name: "the other's process is claimed to get its operations",
-		outcome: "the claimant is another process: nothing reaches it", wantMetricLabel: "process",
+	{message: "SessionUp.hello", name: "the other's instance ID is used to get its operations",
+		outcome: "the impostor is another process: nothing reaches it", wantMetricLabel: "process",
 		wantLog: "instance ID of an agent with a different identity", run: func(t *testing.T, f *authzFixture) {
 			result := f.w.startOperation(t, "yours")
 			id := must.ReceiveFirst(t, waitTimeout, "the victim has the operation", f.victimOperations.down,
@@ -275,17 +275,17 @@ var rejectionCases = []rejectionCase{
 				}).GetId()
 			// Another identity uses the same instance ID. It must neither end the victim's session nor receive its
 			// operations.
-			claim := f.connectAttacker("victim", "mine-b")
-			tasks := claim.openOperations()
-			claim.awaitAttached("mine-b")
+			impostor := f.connectAttacker("victim", "mine-b")
+			tasks := impostor.openOperations()
+			impostor.awaitAttached("mine-b")
 			f.victimOperations.mustSend(&linkv1.OperationUp{Id: id,
 				Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 			if text := <-result; text != "" {
 				t.Errorf("the caller got %q", text)
 			}
-			claim.disconnect()
+			impostor.disconnect()
 			for d := range tasks.down {
-				t.Errorf("the claimant got %v", d)
+				t.Errorf("the impostor got %v", d)
 			}
 		}},
 	{message: "SessionUp.proof", name: "Proof that nobody asked for", outcome: "the session ends",

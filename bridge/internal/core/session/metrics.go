@@ -181,17 +181,17 @@ func (sess *session) storeAgentMetrics(text []byte) {
 	cfg := &sess.service.cfg
 	now := time.Now()
 	if cfg.AgentMetrics == nil || cfg.MetricsInterval == 0 || now.Sub(sess.lastMetricsAt) < minMetricsInterval ||
-		sess.agentName() == "" {
+		sess.AgentName() == "" {
 		return
 	}
 	sess.lastMetricsAt = now
 	if err := cfg.AgentMetrics.Put(agentmetrics.Agent{
 		SessionID: sess.id,
-		Name:      sess.agentName(),
+		Name:      sess.AgentName(),
 		Identity:  sess.identity.ID(),
 	}, text); err != nil && !sess.metricsDropLogged {
 		sess.metricsDropLogged = true
-		sess.log.Warn("dropped agent metrics", "agent", sess.agentName(), "reason", err.Error())
+		sess.log.Warn("dropped agent metrics", "agent", sess.AgentName(), "reason", err.Error())
 	}
 	if sess.ctx.Err() != nil {
 		cfg.AgentMetrics.Drop(sess.id) // The session's cleanup may have run before Put.

@@ -115,7 +115,7 @@ func (sess *session) publishRejectedAccounts(verdicts []*linkv1.AccountVerdict) 
 		}
 	}
 	if r := sess.service.cfg.RejectionTracker; r != nil && sess.ctx.Err() == nil {
-		r.SetRejections(sess.id, sess.identity.Subject(), sess.agentName(), reasons)
+		r.SetRejections(sess.id, sess.identity.Subject(), sess.AgentName(), reasons)
 	}
 }
 
@@ -131,7 +131,7 @@ func (sess *session) recordRejection(kind, account, reason string, logArgs ...an
 		reason += "; similar rejections are counted but not logged for the next few minutes"
 	}
 	sess.log.Warn("agent rejected",
-		append([]any{"what", kind, "agent", sess.agentName(), "identity", sess.identity.ID(), "account", account,
+		append([]any{"what", kind, "agent", sess.AgentName(), "identity", sess.identity.ID(), "account", account,
 			"reason", reason}, logArgs...)...)
 }
 

@@ -47,13 +47,13 @@ func (p peerStreamServer) Drain(ctx context.Context, _ *peerv1.DrainRequest) (*p
 	if sess == nil {
 		return nil, errNoSession
 	}
-	sess.drain(nil, "a bridge that relays the agent's streams is shutting down")
+	sess.Drain(nil, "a bridge that relays the agent's streams is shutting down")
 	return &peerv1.DrainResponse{}, nil
 }
 
 func serveRelayed[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down],
 	kind streamKind[Up, Down]) error {
-	sess, err := s.claimStream(metadataValue(stream.Context(), secretMetadataKey), kind.openFlag)
+	sess, err := s.bindStream(metadataValue(stream.Context(), secretMetadataKey), kind.openFlag)
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func TestHandover_DeletesRowsOfLastPollBeforePeriodicCheck(t *testing.T) {
 	poll := func() { insertPolledRow(t, d, account, "KubernetesCoreCachingAgent[1/2]", "pod", "polled") }
 	isDeleted := func() bool { return d.CountRows(t, "cats_v1_pod", "id LIKE '%:polled'") == 0 }
 
-	// With the claim, the next full attach counts as a handover.
+	// With the reservation, the next full attach counts as a handover.
 	agent := fleet.agents[0]
 	epoch, _, err := w.store.Attach(t.Context(), account, "another process", 0)
 	must.NoError(t, err)

@@ -45,7 +45,7 @@ func (sess *session) receiveProblemReport(report *linkv1.ProblemReport) {
 		}
 	}
 	if tracker := sess.service.cfg.RejectionTracker; tracker != nil {
-		tracker.SetLoadFailures(sess.id, sess.identity.Subject(), sess.agentName(), failures)
+		tracker.SetLoadFailures(sess.id, sess.identity.Subject(), sess.AgentName(), failures)
 		if sess.ctx.Err() != nil {
 			tracker.OnSessionClosed(sess.id) // The session has ended, and cleanUp may have run already.
 		}

@@ -28,7 +28,7 @@ func (s *Service) Problems() (list []problem.Finding) {
 		for _, p := range sess.reportedProblems() {
 			subject := "account " + p.GetAccount()
 			if p.GetAccount() == "" {
-				subject = "agent " + truncate.Text(sess.agentName(), maxAgentNameLength)
+				subject = "agent " + truncate.Text(sess.AgentName(), maxAgentNameLength)
 			}
 			if byType[p.GetType()] == nil {
 				byType[p.GetType()] = map[string]*linkv1.Problem{}

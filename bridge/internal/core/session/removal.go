@@ -64,7 +64,7 @@ func (a *actionRunner) removeAccounts(ctx context.Context, names []string) ([]*l
 		if len(others) > 0 {
 			verdict.Reason = "another agent serves the account: " + others[0].Name
 			sess.log.Info("keeping an account that an agent removed, because another agent still serves it", "account", name,
-				"agent", sess.agentName(), "served_by", others[0].Name)
+				"agent", sess.AgentName(), "served_by", others[0].Name)
 			retained, verdicts = append(retained, name), append(verdicts, verdict)
 			continue
 		}
@@ -127,7 +127,7 @@ func (a *actionRunner) otherAgentsServing(ctx context.Context, account string) (
 			return nil, fmt.Errorf("account %q: %w (bridge %s)", account, errAgentNotInDirectory, cfg.BridgeName)
 		}
 	}
-	agent := sess.agentInfo()
+	agent := sess.AgentInfo()
 	sessions = slices.DeleteFunc(sessions, func(s *store.Agent) bool { return s.InstanceID == agent.GetInstance() })
 	// Return all other sessions, unless the request comes from `fairlead-agent leave`. Also return them all if the
 	// registry rejected this identity's declaration because the account name belongs to another cluster. In that case,

@@ -75,7 +75,7 @@ func (s *Service) loadSettingsConflicts() map[conflictKey]settingsConflict {
 func (s *Service) findSettingsConflict(d declarer, now time.Time) (_ settingsConflict, exists bool) {
 	account := d.declaration.GetName()
 	isAssigned := d.declaration.GetDynamic() != 0 // The bridges give all replicas the same settings.
-	if isAssigned || !d.session.hasDeclared(account) {
+	if isAssigned || !d.session.HasDeclared(account) {
 		return settingsConflict{}, false
 	}
 	stored, isRegistered := s.cfg.Accounts.Get(account)
@@ -101,8 +101,8 @@ func (s *Service) findSettingsConflict(d declarer, now time.Time) (_ settingsCon
 	return conflict, true
 }
 
-// hasDeclared reports whether the session serves an account, and the registry has processed its latest declaration.
-func (sess *session) hasDeclared(account string) bool {
+// HasDeclared reports whether the session serves an account, and the registry has processed its latest declaration.
+func (sess *session) HasDeclared(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	return sess.accounts.get(account).isAccepted && !sess.isDeclaring
@@ -123,7 +123,7 @@ func (s *Service) SettingsFindings(now time.Time) []problem.Finding {
 
 	names := slices.Sorted(maps.Keys(byAccount))
 	first := byAccount[names[0]]
-	text := "account " + first.account + ": agents " + truncate.Text(first.session.agentName(), maxAgentNameLength) +
+	text := "account " + first.account + ": agents " + truncate.Text(first.session.AgentName(), maxAgentNameLength) +
 		" and " + truncate.Text(conflicts[first].storedBy, maxAgentNameLength) + " have different settings (" +
 		english.List(conflicts[first].settings, maxListedSubjects) + "), so views and deployments can be wrong"
 	if len(names) > 1 {

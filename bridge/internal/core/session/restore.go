@@ -204,7 +204,7 @@ func (a accountState) canCompare(group cats.Group) bool {
 func (sess *session) completeRepair(ctx context.Context, account string, r *cacheRepair) error {
 	ctx, cancel := context.WithTimeout(ctx, repairWriteTimeout)
 	defer cancel()
-	fence := store.Fence{Account: account, HolderInstance: sess.instanceID(), Epoch: r.epoch}
+	fence := store.Fence{Account: account, HolderInstance: sess.InstanceID(), Epoch: r.epoch}
 	if err := sess.service.cfg.Fences.CompleteRepair(ctx, fence, r.restore); err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ func (a *fakeAgent) expectReadmission() {
 		return a.w.db.CountRows(a.t, "fairlead_account", "name = ?", restoredAccount) == 1
 	})
 	if !a.w.registry.BuiltIn().IsTentative(store.ReservationKey{Name: restoredAccount}) {
-		a.t.Error("cached rows gave the agent a claim on the name")
+		a.t.Error("cached rows gave the agent a reservation of the name")
 	}
 }
 

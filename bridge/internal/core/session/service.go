@@ -159,7 +159,7 @@ type Service struct {
 	waitlist         capacity.Waitlist
 	// capacityProblemSince is when the capacity check started to fail, or zero while it passes.
 	capacityProblemSince time.Time
-	// sessionsByProcess holds the newest session of each agent process, keyed by session.processID.
+	// sessionsByProcess holds the newest session of each agent process, keyed by session.ProcessID.
 	sessionsByProcess map[string]*session
 	// sessionsByInstanceID maps each instance ID to a session of the identity that used the ID first. registerProcess
 	// uses it to detect another identity that uses the same ID.
@@ -260,7 +260,7 @@ func (s *Service) Drain(ctx context.Context, reason string) {
 	s.mu.Unlock()
 	to := s.listRedirectTargets()
 	for _, sess := range all {
-		sess.drain(to.next(), reason)
+		sess.Drain(to.next(), reason)
 	}
 	for _, r := range relays {
 		wake.Notify(r.drainRequested)
@@ -347,7 +347,7 @@ func (s *Service) rejectStream(ctx context.Context, err error) error {
 // registerProcess indexes a session by its agent process, and returns the previous session of that process, if any.
 // idConflict reports whether a session of another identity uses the same instance ID.
 func (s *Service) registerProcess(sess *session) (previous *session, idConflict bool) {
-	instanceID, process := sess.instanceID(), sess.processID()
+	instanceID, process := sess.InstanceID(), sess.ProcessID()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	previous = s.sessionsByProcess[process]
@@ -388,8 +388,8 @@ func (s *Service) addSession(sess *session) error {
 }
 
 func (s *Service) removeSession(sess *session) {
-	instanceID := sess.instanceID()
-	process := sess.processID()
+	instanceID := sess.InstanceID()
+	process := sess.ProcessID()
 
 	s.mu.Lock()
 	delete(s.sessionsBySecret, sess.secret)

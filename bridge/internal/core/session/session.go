@@ -232,35 +232,36 @@ func (sess *session) cleanUp() {
 	if code == linkv1.Close_CODE_PROTOCOL.String() {
 		sess.service.rejections.WithLabelValues(rejectedProtocol).Inc()
 	}
-	sess.log.Info("session ended", "agent", sess.agentName(), "accounts", len(accounts),
+	sess.log.Info("session ended", "agent", sess.AgentName(), "accounts", len(accounts),
 		"age", time.Since(sess.startedAt).Round(time.Second).String(), "code", code, "reason", reason)
 }
 
-// drain asks the agent to reconnect to the given addresses in order of preference, or to its configured address if
+// Drain asks the agent to reconnect to the given addresses in order of preference, or to its configured address if
 // there are none.
-func (sess *session) drain(to []string, reason string) {
+func (sess *session) Drain(to []string, reason string) {
 	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Drain(now, to, reason) })
 }
 
-// agentInfo returns the agent's description from its Hello, or nil before the Hello.
-func (sess *session) agentInfo() *linkv1.Agent {
+// AgentInfo returns the agent's description from its Hello, or nil before the Hello.
+func (sess *session) AgentInfo() *linkv1.Agent {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	return sess.agent
 }
 
-func (sess *session) instanceID() string {
+// InstanceID returns the ID that the agent process has chosen for itself.
+func (sess *session) InstanceID() string {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	return sess.agent.GetInstance()
 }
 
-// processID returns the bridge's ID for the agent process, which combines the self-reported instance ID with the
+// ProcessID returns the bridge's ID for the agent process, which combines the self-reported instance ID with the
 // authenticated identity. With the instance ID alone, another agent could impersonate the process and receive its
 // operations.
-func (sess *session) processID() string {
+func (sess *session) ProcessID() string {
 	subjectHash := sha256.Sum256([]byte(sess.processOwner()))
-	instanceID := sess.instanceID()
+	instanceID := sess.InstanceID()
 	if !safeInstanceID.MatchString(instanceID) {
 		sum := sha256.Sum256([]byte(instanceID))
 		instanceID = hex.EncodeToString(sum[:16])
@@ -271,7 +272,8 @@ func (sess *session) processID() string {
 // safeInstanceID matches instance IDs that are safe to display and short enough to use without hashing.
 var safeInstanceID = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
 
-func (sess *session) agentName() string {
+// AgentName returns the name that the agent has reported.
+func (sess *session) AgentName() string {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	return sess.agent.GetName()
@@ -316,3 +318,18 @@ func remoteAddr(ctx context.Context) string {
 	}
 	return ""
 }
+
+// ID returns the session's ID, which appears in logs and in the directory.
+func (sess *session) ID() string { return sess.id }
+
+// Identity returns the authenticated identity of the agent.
+func (sess *session) Identity() identity.Identity { return sess.identity }
+
+// StartedAt returns when the session was opened.
+func (sess *session) StartedAt() time.Time { return sess.startedAt }
+
+// Context returns a context that ends with the session.
+func (sess *session) Context() context.Context { return sess.ctx }
+
+// Log returns the session's logger.
+func (sess *session) Log() *slog.Logger { return sess.log }

@@ -21,7 +21,7 @@ func (sess *session) handleSessionFrame(frame *linkv1.SessionUp) {
 		sess.storeAgentMetrics(m.GetText())
 		return
 	}
-	if report := frame.GetProblemReport(); report != nil && sess.agentInfo() != nil {
+	if report := frame.GetProblemReport(); report != nil && sess.AgentInfo() != nil {
 		sess.receiveProblemReport(report)
 	}
 	if heartbeat := frame.GetHeartbeat(); heartbeat.GetAgent() != nil {
@@ -105,9 +105,9 @@ func (sess *session) handleInventoryFrame(frame *linkv1.InventoryUp) {
 // openOperations returns the loop that moves frames between the operations stream and the router.
 func (sess *session) openOperations(stream agentv1.AgentService_OperationsServer) streamLoop {
 	router := sess.service.cfg.Router
-	routed := router.OpenStream(sess.id, sess.processID(), link.Capability(sess.agentInfo().GetCapability()))
+	routed := router.OpenStream(sess.id, sess.ProcessID(), link.Capability(sess.AgentInfo().GetCapability()))
 	routed.OnIgnoredFrame = sess.recordIgnoredOperation
-	routed.AgentName = sess.agentName()
+	routed.AgentName = sess.AgentName()
 
 	writer := newFrameWriter(sess, routed.NextFrame, func(frame *linkv1.OperationDown) error {
 		return stream.Send(sess.withDatabaseMark(frame))

@@ -20,8 +20,8 @@ import (
 func (s *Service) tryAcquireAccount(sess *session, account, instance string) (heldBy string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h := s.cachingSessions[account]; h != nil && h != sess && h.instanceID() != instance {
-		return h.agentName()
+	if h := s.cachingSessions[account]; h != nil && h != sess && h.InstanceID() != instance {
+		return h.AgentName()
 	}
 	s.setCachingSession(sess, account)
 	return ""
@@ -148,9 +148,9 @@ func (s *Service) replaceCachingSession(sess, previous *session, account string)
 	}
 }
 
-// requestAttach makes a standby session attach the account. The attach takes the account over from the session whose
+// RequestAttach makes a standby session attach the account. The attach takes the account over from the session whose
 // epoch is takeoverEpoch. If takeoverEpoch is 0, the attach succeeds only if no connected agent caches the account.
-func (sess *session) requestAttach(account string, takeoverEpoch uint64) {
+func (sess *session) RequestAttach(account string, takeoverEpoch uint64) {
 	sess.updateStateMachine(func(now time.Time) {
 		if !sess.accounts.get(account).isOnStandby {
 			return // The session has already left standby.
@@ -161,7 +161,7 @@ func (sess *session) requestAttach(account string, takeoverEpoch uint64) {
 	})
 }
 
-// consumeTakeoverEpoch returns and clears the epoch that requestAttach recorded for the account. It returns 0 if no
+// consumeTakeoverEpoch returns and clears the epoch that RequestAttach recorded for the account. It returns 0 if no
 // epoch was recorded.
 func (sess *session) consumeTakeoverEpoch(account string) (takeoverEpoch uint64) {
 	sess.mu.Lock()

@@ -69,7 +69,7 @@ func (sess *session) enforceIdentity() {
 	if err := sess.checkIdentity(); errors.Is(err, identity.ErrAccountsAdded) {
 		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Drain(now, nil, err.Error()) })
 	} else if err != nil {
-		sess.log.Warn("closing session because the agent's identity is no longer valid", "agent", sess.agentName(),
+		sess.log.Warn("closing session because the agent's identity is no longer valid", "agent", sess.AgentName(),
 			"identity", sess.identity.ID(), "reason", err.Error())
 		sess.service.rejections.WithLabelValues(rejectedRevokedIdentity).Inc()
 		code := linkv1.Close_CODE_REFUSED
@@ -91,7 +91,7 @@ func (sess *session) checkIdentity() error {
 	default:
 	}
 	if sess.identity.CheckKey != nil {
-		if err := sess.identity.CheckKey(sess.agentName()); err != nil {
+		if err := sess.identity.CheckKey(sess.AgentName()); err != nil {
 			return err
 		}
 	}

@@ -85,7 +85,7 @@ func openStream[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Do
 	case route != s.routeID:
 		return func() error { return relayStream(s, stream, kind, secret, route) }, nil
 	}
-	sess, err := s.claimStream(secret, kind.openFlag)
+	sess, err := s.bindStream(secret, kind.openFlag)
 	if err != nil {
 		return nil, s.rejectStream(ctx, err)
 	}
@@ -97,9 +97,9 @@ func openStream[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Do
 	}, nil
 }
 
-// claimStream returns the session that has the secret, and marks one of its streams as open. On success, the caller
+// bindStream returns the session that has the secret, and marks one of its streams as open. On success, the caller
 // must call s.streamWG.Done when the stream ends.
-func (s *Service) claimStream(secret string, openFlag func(*session) *bool) (*session, error) {
+func (s *Service) bindStream(secret string, openFlag func(*session) *bool) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sess := s.sessionsBySecret[secret]
