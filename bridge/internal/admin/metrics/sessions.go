@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/session"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 )
 
 var (
@@ -25,7 +26,7 @@ func (*sessionCollector) Describe(out chan<- *prometheus.Desc) {
 func (c *sessionCollector) Collect(out chan<- prometheus.Metric) {
 	sessions := c.Sessions.Sessions()
 	outdated := countOutdated(sessions, c.Version)
-	unsupported := len(c.Sessions.UnsupportedAgents())
+	unsupported := len(c.Sessions.UnsupportedAgents.List())
 
 	out <- prometheus.MustNewConstMetric(sessionsDesc, prometheus.GaugeValue, float64(len(sessions)))
 	out <- prometheus.MustNewConstMetric(outdatedDesc, prometheus.GaugeValue, float64(outdated), "yes")
@@ -45,7 +46,7 @@ func countOutdated(sessions []session.Summary, bridgeVersion string) int {
 	for _, s := range sessions {
 		key := build{s.Agent.GetVersion(), s.Agent.GetCapability()}
 		if _, isChecked := isOutdated[key]; !isChecked {
-			isOutdated[key] = session.UpgradeCode(s.Agent, bridgeVersion) != ""
+			isOutdated[key] = agentversion.UpgradeCode(s.Agent, bridgeVersion) != ""
 		}
 		if isOutdated[key] {
 			count++

@@ -81,7 +81,7 @@ func (m *Monitor) accountsHeader() *doctor.AccountsHeader {
 // agents returns the agents that are rejected for their version. The result is never nil.
 func (m *Monitor) agents() []doctor.AgentStatus {
 	list := []doctor.AgentStatus{}
-	for _, a := range m.opts.Sessions.UnsupportedAgents() {
+	for _, a := range m.opts.Sessions.UnsupportedAgents.List() {
 		list = append(list, doctor.AgentStatus{Name: a.Agent.GetName(), Version: a.Agent.GetVersion(),
 			OutdatedReason: a.Reason, Rejected: true})
 	}
@@ -109,7 +109,7 @@ func (m *Monitor) certificates() (list []doctor.Certificate) {
 func (m *Monitor) reports() []problem.Finding {
 	reports := append([]problem.Finding{},
 		slices.Concat(m.opts.Peers.Problems(), m.opts.Plugin().Problems(), m.opts.Sessions.Problems(),
-			m.opts.Sessions.CacheChecks().Findings(), m.opts.Sessions.CapacityFindings(),
+			m.opts.Sessions.CacheChecks.Findings(), m.opts.Sessions.CapacityFindings(),
 			m.opts.Sessions.SettingsFindings(time.Now()), m.tableNamespaceConflicts())...)
 	add := func(check string, level problem.Level, code reasoncode.Code, text, fix string) {
 		reports = append(reports, problem.Finding{Check: check, Level: level, Code: code, Text: text, Fix: fix})

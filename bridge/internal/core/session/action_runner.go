@@ -258,7 +258,7 @@ func (a *actionRunner) deletePolledRows(ctx context.Context, n link.Note) {
 		a.session.log.Warn("failed to delete rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
 			"error", err.Error())
 	case deleted > 0:
-		a.session.service.cacheChecks.ObservePolledRows(n.Account, a.session.service.handovers.lastPollEnd(n.Account))
+		a.session.service.CacheChecks.ObservePolledRows(n.Account, a.session.service.handovers.lastPollEnd(n.Account))
 		a.session.log.Info("deleted rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
 			"rows", deleted)
 	}

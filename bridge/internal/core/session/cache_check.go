@@ -13,25 +13,6 @@ import (
 
 // This file connects the sessions to the scheduler of the cache checks.
 
-func newCacheChecks(s *Service) *cachecheck.Scheduler {
-	return cachecheck.New(cachecheck.Options{
-		BridgeName: s.cfg.BridgeName,
-		Intervals: cachecheck.Intervals{Tick: s.cfg.CacheTickInterval, Check: s.cfg.CacheCheckInterval,
-			IsCheckFixed: s.cfg.IsCacheCheckIntervalFixed},
-		Cache:               s.cfg.Cache,
-		Sessions:            checkedSessions{s},
-		Repairs:             s.losses,
-		FleetSize:           s.cfg.FleetSize,
-		MayBePolled:         s.cfg.Accounts.BuiltIn().IsReported,
-		OnApplicationsError: func() { s.cfg.Directory.CountFailure("applications") },
-		Metrics:             s.cfg.Metrics,
-		Log:                 s.cfg.Log,
-	})
-}
-
-// CacheChecks returns the scheduler of this bridge's cache checks.
-func (s *Service) CacheChecks() *cachecheck.Scheduler { return s.cacheChecks }
-
 // checkedSessions implements cachecheck.Sessions.
 type checkedSessions struct{ service *Service }
 
@@ -53,7 +34,7 @@ func (sess *session) digestPeriod() time.Duration {
 	if sess.service.cfg.IsPolling {
 		return 0
 	}
-	return sess.service.cacheChecks.DigestPeriod()
+	return sess.service.CacheChecks.DigestPeriod()
 }
 
 // hasStoredListFailures implements link.BridgeConfig.HasListFailures.
@@ -65,7 +46,7 @@ func (sess *session) hasStoredListFailures(account string) bool {
 // reportDifference passes on an event that suggests that another program has changed the cache.
 func (sess *session) reportDifference(n link.Note) {
 	if n.IsUnexpected || n.IsLoss {
-		sess.service.cacheChecks.ObserveDifference(n.Account, catslink.RowGroupFromProto(n.Group), n.IsLoss)
+		sess.service.CacheChecks.ObserveDifference(n.Account, catslink.RowGroupFromProto(n.Group), n.IsLoss)
 	}
 }
 

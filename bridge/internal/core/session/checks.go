@@ -55,7 +55,7 @@ func (s *Service) runCacheChecks(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.runRepairs(ctx) })
-	s.cacheChecks.Run(ctx)
+	s.CacheChecks.Run(ctx)
 }
 
 // RemoveAccount makes all sessions stop serving an account that is being removed. A session normally also discards the

@@ -67,7 +67,7 @@ func startFakeFleet(t *testing.T, size int, tickInterval time.Duration) *fakeFle
 	})
 	wg.Go(func() { service.runRepairs(ctx) })
 	f.wait(time.Millisecond) // Loops that wake at the same simulated instant would run in a random order.
-	wg.Go(func() { service.cacheChecks.Run(ctx) })
+	wg.Go(func() { service.CacheChecks.Run(ctx) })
 	for first := range min(size, maxFakeAgents) {
 		var served []string
 		for i := first; i < size; i += maxFakeAgents {

@@ -23,7 +23,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
-	"github.com/fairlead/fairlead/bridge/internal/core/cache/cachecheck"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
@@ -114,6 +113,7 @@ type FenceStore interface {
 // Service implements fairlead.agent.v1.AgentService.
 type Service struct {
 	agentv1.UnimplementedAgentServiceServer
+	Parts
 
 	cfg Config
 	// routeID is the part of a session secret that identifies this bridge.
@@ -128,7 +128,6 @@ type Service struct {
 	rejections           *prometheus.CounterVec
 	logLimiter           logLimiter
 	metrics              *sessionMetrics
-	unsupportedAgents    *unsupportedAgents
 	ticker               sessionTicker
 	// wakeAssigner triggers a new assignment of accounts to replicas.
 	wakeAssigner chan struct{}
@@ -136,8 +135,7 @@ type Service struct {
 	pending   pendingAccounts
 	declarers declarerIndex
 
-	cacheChecks *cachecheck.Scheduler
-	losses      *lossRecorder
+	losses *lossRecorder
 	// settingsConflicts is the result of the last checkReplicaSettings.
 	settingsConflicts atomic.Pointer[map[conflictKey]settingsConflict]
 	handovers         recentHandovers
@@ -191,7 +189,6 @@ func New(cfg Config) *Service {
 		rejections:           newRejectionCounter(cfg.Metrics),
 		logLimiter:           logLimiter{windows: map[string]*logWindow{}},
 		metrics:              newSessionMetrics(cfg.Metrics),
-		unsupportedAgents:    newUnsupportedAgents(),
 		sessionsBySecret:     map[string]*session{},
 		sessionsPerIdentity:  map[string]int{},
 		pendingPerIdentity:   map[string]int{},
@@ -206,7 +203,7 @@ func New(cfg Config) *Service {
 		wakeAssigner:         make(chan struct{}, 1),
 	}
 	s.losses = newLossRecorder(s)
-	s.cacheChecks = newCacheChecks(s)
+	s.createParts()
 	s.ticker.tokenRevision = cfg.Authenticator.TokenRevision
 	s.updateHealth()
 	s.registerLimitMetric(cfg.Metrics)

@@ -226,3 +226,14 @@ func TestRestoreListFailures_WritesNothingWithoutStoredClusterInfo(t *testing.T)
 		t.Errorf("got the actions %v", sess.pendingActions)
 	}
 }
+
+func TestSessions_OmitsUnsupportedAndUnidentifiedAgents(t *testing.T) {
+	s := newUnloadedService()
+	addIdleSession(t, s, "supported", link.Oldest)
+	addIdleSession(t, s, "unsupported", link.Oldest-1)
+	addIdleSession(t, s, "without Hello", link.Current).agent = nil
+
+	if got := s.Sessions(); len(got) != 1 || got[0].Agent.GetInstance() != "supported" {
+		t.Errorf("got %v", got)
+	}
+}

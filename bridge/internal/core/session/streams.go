@@ -45,7 +45,7 @@ func (sess *session) handleSessionFrame(frame *linkv1.SessionUp) {
 			if sess.agent != nil {
 				sess.agent.Capability = hello.GetCapability()
 			}
-			sess.service.unsupportedAgents.observeHello(hello, sess.remoteAddr, now)
+			sess.service.UnsupportedAgents.ObserveHello(hello, sess.remoteAddr, now)
 		}
 		if frame.GetGoodbye() != nil && !sess.draining {
 			sess.agentStopping = true // A drained agent also sends Goodbye, but is not stopping.

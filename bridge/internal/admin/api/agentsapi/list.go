@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin"
-	"github.com/fairlead/fairlead/bridge/internal/core/session"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -27,7 +27,7 @@ func (s *AgentsHandler) listAgents(ctx context.Context) (list []*adminv1.Agent, 
 		s.Log.Debug("cannot read the database; using the last known agents of other bridges", "error", err)
 		warning = `cannot read the database, so the list of agents on other bridges may be out of date; run "fairlead doctor" to find the cause`
 	}
-	advisor := session.NewUpgradeAdvisor(s.Version)
+	advisor := agentversion.NewUpgradeAdvisor(s.Version)
 	visibility := admin.VisibilityFromContext(ctx)
 	if !visibility.IsLimited() { // A rejected agent has no accounts.
 		list = s.rejectedAgents(advisor)
@@ -54,7 +54,7 @@ func (s *AgentsHandler) listAgents(ctx context.Context) (list []*adminv1.Agent, 
 }
 
 // toProto converts an agent to its API message.
-func toProto(agent *linkv1.Agent, advisor session.UpgradeAdvisor, bridge string, since time.Time) *adminv1.Agent {
+func toProto(agent *linkv1.Agent, advisor agentversion.UpgradeAdvisor, bridge string, since time.Time) *adminv1.Agent {
 	advice := advisor.Advise(agent)
 	return &adminv1.Agent{
 		Agent:        agent.GetName(),
@@ -69,8 +69,8 @@ func toProto(agent *linkv1.Agent, advisor session.UpgradeAdvisor, bridge string,
 }
 
 // rejectedAgents returns the agents that this bridge rejected as unsupported.
-func (s *AgentsHandler) rejectedAgents(advisor session.UpgradeAdvisor) (list []*adminv1.Agent) {
-	for _, a := range s.Sessions.UnsupportedAgents() {
+func (s *AgentsHandler) rejectedAgents(advisor agentversion.UpgradeAdvisor) (list []*adminv1.Agent) {
+	for _, a := range s.Sessions.UnsupportedAgents.List() {
 		msg := toProto(a.Agent, advisor, s.BridgeName, a.LastSeen)
 		msg.Outdated, msg.Refused = a.Reason, true
 		list = append(list, msg)

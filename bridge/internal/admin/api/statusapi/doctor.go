@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/base/dsn"
-	"github.com/fairlead/fairlead/bridge/internal/core/session"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -55,7 +55,7 @@ func (s *StatusHandler) doctorTarget(ctx context.Context, bridge, fleet *doctor.
 	if target.AccountsHeader == nil {
 		target.AccountsHeader = doctor.NewAccountsHeader(s.Plugin.AccountNames(), nil)
 	}
-	advisor := session.NewUpgradeAdvisor(s.Version)
+	advisor := agentversion.NewUpgradeAdvisor(s.Version)
 	for _, sess := range s.Sessions.Sessions() {
 		target.Agents = append(target.Agents, doctor.AgentStatus{Name: sess.Agent.GetName(),
 			Version: sess.Agent.GetVersion(), OutdatedReason: advisor.Advise(sess.Agent).Reason})

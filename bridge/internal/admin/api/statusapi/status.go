@@ -25,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/core/session"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group"
@@ -139,7 +140,7 @@ func (s *StatusHandler) SetLogLevel(_ context.Context,
 func (s *StatusHandler) listSessions(visibility identity.Visibility) []*adminv1.Session {
 	sessions := s.Sessions.Sessions()
 	list := make([]*adminv1.Session, 0, len(sessions))
-	advisor := session.NewUpgradeAdvisor(s.Version)
+	advisor := agentversion.NewUpgradeAdvisor(s.Version)
 	for _, sess := range sessions {
 		visibleAccounts, isVisible := visibility.FilterAgent(sess.Accounts)
 		if !isVisible {

@@ -1,4 +1,4 @@
-package session
+package agentversion
 
 import (
 	"strconv"
@@ -31,32 +31,21 @@ func TestUpgradeCode_ReportsMostSevereReason(t *testing.T) {
 }
 
 func TestUnsupportedAgents_AreLimited(t *testing.T) {
-	s := newUnloadedService()
+	agents := NewUnsupportedAgents()
 	connect := func(name string, at time.Time) {
 		hello := &linkv1.Hello{Capability: uint32(link.Oldest - 1), Agent: &linkv1.Agent{Name: name}}
-		s.unsupportedAgents.observeHello(hello, "", at)
+		agents.ObserveHello(hello, "", at)
 	}
 	now := time.Now()
 	for i := range maxUnsupportedAgents + 1 {
 		connect(strconv.Itoa(i), now)
 	}
-	if got := len(s.UnsupportedAgents()); got != maxUnsupportedAgents {
+	if got := len(agents.List()); got != maxUnsupportedAgents {
 		t.Errorf("got %d agents, want %d", got, maxUnsupportedAgents)
 	}
 
 	connect("later", now.Add(unsupportedAgentRetention+time.Second))
-	if got := s.UnsupportedAgents(); len(got) != 1 || got[0].Agent.GetName() != "later" {
+	if got := agents.List(); len(got) != 1 || got[0].Agent.GetName() != "later" {
 		t.Errorf("got %d agents, want only the agent that connected after the others expired", len(got))
-	}
-}
-
-func TestSessions_OmitsUnsupportedAndUnidentifiedAgents(t *testing.T) {
-	s := newUnloadedService()
-	addIdleSession(t, s, "supported", link.Oldest)
-	addIdleSession(t, s, "unsupported", link.Oldest-1)
-	addIdleSession(t, s, "without Hello", link.Current).agent = nil
-
-	if got := s.Sessions(); len(got) != 1 || got[0].Agent.GetInstance() != "supported" {
-		t.Errorf("got %v", got)
 	}
 }
