@@ -20,7 +20,7 @@ func (c *Core) newDirectory() *directory.Directory {
 		BridgeName:    c.Config.Name,
 		Version:       c.Version,
 		AgentsAddress: c.Config.Agents.Own,
-		Capacity:      func() string { return c.Sessions.Capacity().Encode(c.Version) },
+		Capacity:      func() string { return c.Sessions.Admission.Capacity().Encode(c.Version) },
 		Metrics:       c.Metrics,
 		Log:           c.Log,
 	})

@@ -109,7 +109,7 @@ func (m *Monitor) certificates() (list []doctor.Certificate) {
 func (m *Monitor) reports() []problem.Finding {
 	reports := append([]problem.Finding{},
 		slices.Concat(m.opts.Peers.Problems(), m.opts.Plugin().Problems(), m.opts.Sessions.Problems(),
-			m.opts.Sessions.CacheChecks.Findings(), m.opts.Sessions.CapacityFindings(),
+			m.opts.Sessions.CacheChecks.Findings(), m.opts.Sessions.Admission.Findings(),
 			m.opts.Sessions.SettingsFindings(time.Now()), m.tableNamespaceConflicts())...)
 	add := func(check string, level problem.Level, code reasoncode.Code, text, fix string) {
 		reports = append(reports, problem.Finding{Check: check, Level: level, Code: code, Text: text, Fix: fix})

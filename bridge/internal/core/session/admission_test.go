@@ -30,7 +30,7 @@ func TestAdmission_FullBridgeKeepsItsAgentsAndRejectsOthers(t *testing.T) {
 		}
 	}
 	isExhausted := func() bool {
-		findings := w.service.CapacityFindings()
+		findings := w.service.Admission.Findings()
 		return len(findings) == 1 && findings[0].Code == reasoncode.CapacityExceeded
 	}
 
@@ -38,7 +38,7 @@ func TestAdmission_FullBridgeKeepsItsAgentsAndRejectsOthers(t *testing.T) {
 	old.awaitAttached("a")
 	expectRejected("No other bridge has room")
 	if !isExhausted() || w.registry.Has("z") {
-		t.Errorf("findings: %v; the rejected account exists: %t", w.service.CapacityFindings(), w.registry.Has("z"))
+		t.Errorf("findings: %v; the rejected account exists: %t", w.service.Admission.Findings(), w.registry.Has("z"))
 	}
 
 	replacement := w.connect("replacement", "a")
@@ -78,7 +78,7 @@ func TestAdmission_ChecksAccountsThatFollowHello(t *testing.T) {
 	hello.GetHello().AccountsFollow = true
 	large := w.openAuthenticated()
 	large.mustSend(hello)
-	w.waitFor("the Hello is admitted", func() bool { return w.service.Capacity().Open.Sessions == 2 })
+	w.waitFor("the Hello is admitted", func() bool { return w.service.Admission.Capacity().Open.Sessions == 2 })
 	large.mustSend(declarationFrame(names...))
 	if reason := large.awaitClose(linkv1.Close_CODE_RETRY); !strings.Contains(reason, "is full") {
 		t.Errorf("rejected with %q", reason)
@@ -100,7 +100,9 @@ func TestAdmission_KeepsRoomForAccountsThatFollowHello(t *testing.T) {
 			old := w.connect("large", "b", "c")
 			old.awaitAttached("b")
 			old.disconnect()
-			w.waitFor("the room is reserved", func() bool { return w.service.Capacity().Reserved.Sessions == 1 })
+			w.waitFor("the room is reserved", func() bool {
+				return w.service.Admission.Capacity().Reserved.Sessions == 1
+			})
 
 			hello := helloFrame("large", nil)
 			hello.GetHello().AccountsFollow = true
@@ -139,21 +141,4 @@ func TestFirstSync_DoesNotDelayRestartedAgent(t *testing.T) {
 
 	defer w.service.PauseFirstSyncs()()
 	w.connect("restarted", "a").awaitAttached("a")
-}
-
-func TestCapacityFindings_DelayWarningThatKilledBridgeCanCause(t *testing.T) {
-	t.Parallel()
-	w := newFixtureWith(t, storetest.Migrated(t), "b", cache.Options{}, func(cfg *session.Config) {
-		cfg.MemoryLimitBytes = 1
-	})
-	w.connect("moved", "a").awaitAttached("a")
-	w.service.RefreshCapacity(time.Now())
-	if findings := w.service.CapacityFindings(); len(findings) != 1 || findings[0].IsProblem() {
-		t.Errorf("got %#v, want a note", findings)
-	}
-
-	w.service.AgeCapacityProblem(time.Minute)
-	if findings := w.service.CapacityFindings(); len(findings) != 1 || !findings[0].IsProblem() {
-		t.Errorf("got %#v, want a problem", findings)
-	}
 }

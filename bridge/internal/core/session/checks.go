@@ -25,7 +25,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer wg.Wait()
 	wg.Go(func() { s.runAssigner(ctx) })
 	wg.Go(func() { s.runCacheChecks(ctx) })
-	wg.Go(func() { s.runBalancer(ctx) })
+	wg.Go(func() { s.balancer.Run(ctx) })
 	fences := time.NewTicker(min(s.cfg.CacheCheckInterval, fenceCheckInterval))
 	defer fences.Stop()
 	for {

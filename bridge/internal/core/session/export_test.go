@@ -12,32 +12,13 @@ var (
 )
 
 // RefreshCapacity does not wait for the next balancing round.
-func (s *Service) RefreshCapacity(now time.Time) { s.refreshCapacity(now) }
-
-// PauseAdmission stops the service from earning new admissions until resume is called. It returns how many remain.
-func (s *Service) PauseAdmission() (remaining int, resume func()) {
-	s.sessionRateLimiter.global.SetLimit(0)
-	return int(s.sessionRateLimiter.global.Tokens()), func() { s.sessionRateLimiter.global.SetLimit(maxSessionRate) }
-}
-
-// PauseFirstSyncs occupies the front of the first-sync queue until resume is called.
-func (s *Service) PauseFirstSyncs() (resume func()) {
-	s.firstSyncs.turn <- struct{}{}
-	return func() { <-s.firstSyncs.turn }
-}
+func (s *Service) RefreshCapacity(now time.Time) { s.Admission.Refresh(now, s.balancer.PeerReports()) }
 
 // KnownEpoch returns an account's epoch according to the directory.
 func (s *Service) KnownEpoch(account string) uint64 { return s.cfg.Directory.Fence(account).Epoch }
 
-// AgeCapacityProblem moves the start of the current capacity problem into the past.
-func (s *Service) AgeCapacityProblem(age time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.capacityProblemSince = s.capacityProblemSince.Add(-age)
-}
-
 // Rebalance runs the first round of a new balancer.
-func (s *Service) Rebalance(ctx context.Context) { newBalancer(s).rebalance(ctx, time.Now()) }
+func (s *Service) Rebalance(ctx context.Context) { newBalancer(s).Rebalance(ctx, time.Now()) }
 
 // TakeOver makes the standby sessions of an account take it from the holder of an epoch, as the assigner does.
 func (s *Service) TakeOver(account string, epoch uint64) {
@@ -58,4 +39,23 @@ func (s *Service) CountGroupsInSync(account string) int {
 		return 0
 	}
 	return len(sess.GroupsToCheck(account))
+}
+
+// pausedGate is a fake firstSyncGate that opens when it is closed.
+type pausedGate chan struct{}
+
+func (pausedGate) AddBacklog(int) {}
+
+func (g pausedGate) Wait(ctx context.Context) {
+	select {
+	case <-g:
+	case <-ctx.Done():
+	}
+}
+
+// PauseFirstSyncs blocks all first syncs until resume is called. The service must have no sessions.
+func (s *Service) PauseFirstSyncs() (resume func()) {
+	gate := make(pausedGate)
+	s.firstSyncs = gate
+	return func() { close(gate) }
 }

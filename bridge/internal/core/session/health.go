@@ -29,7 +29,7 @@ func (s *Service) SetReady() {
 // updateHealth publishes the serving status without blocking. The caller holds s.mu, which keeps updates in order.
 func (s *Service) updateHealth() {
 	serving := healthv1.HealthCheckResponse_NOT_SERVING
-	if s.ready && !s.draining && !s.isFull() {
+	if s.ready && !s.draining && !s.Admission.IsFull() {
 		serving = healthv1.HealthCheckResponse_SERVING
 	}
 	s.health.SetServingStatus("", serving)

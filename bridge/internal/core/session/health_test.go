@@ -20,6 +20,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -70,7 +71,9 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 		{"ready", s.SetReady, healthv1.HealthCheckResponse_SERVING},
 		{"full", func() {
 			must.NoError(t, s.addSession(sess))
-			s.tryAdmit(sess, sizeOfAgent(sess, nil))
+			if err := sess.ticket.Admit(ctx, admission.SizeOfAgent(sess.identity, nil)); err != nil {
+				t.Fatal(err)
+			}
 		}, healthv1.HealthCheckResponse_NOT_SERVING},
 		{"no longer full", func() { s.removeSession(sess) }, healthv1.HealthCheckResponse_SERVING},
 		// The drain must return although the Watch call is open.

@@ -2,7 +2,9 @@ package session
 
 import (
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cachecheck"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/balancer"
 )
 
 // This file connects the sessions to the parts that depend on them. Each part has its own package and state, and sees a
@@ -10,6 +12,8 @@ import (
 
 // Parts holds the parts that other packages call.
 type Parts struct {
+	// Admission limits the sessions of this bridge.
+	Admission *admission.Controller
 	// CacheChecks looks for damage to the cache.
 	CacheChecks *cachecheck.Scheduler
 	// UnsupportedAgents lists the agents that are too old to get a session.
@@ -18,6 +22,8 @@ type Parts struct {
 
 func (s *Service) createParts() {
 	s.UnsupportedAgents = agentversion.NewUnsupportedAgents()
+	s.Admission = newAdmission(s)
+	s.balancer = newBalancer(s)
 	s.CacheChecks = newCacheChecks(s)
 }
 
@@ -34,5 +40,40 @@ func newCacheChecks(s *Service) *cachecheck.Scheduler {
 		OnApplicationsError: func() { s.cfg.Directory.CountFailure("applications") },
 		Metrics:             s.cfg.Metrics,
 		Log:                 s.cfg.Log,
+	})
+}
+
+func newAdmission(s *Service) *admission.Controller {
+	return admission.New(admission.Options{
+		BridgeName:             s.cfg.BridgeName,
+		MaxSessions:            s.cfg.MaxSessions,
+		MaxSessionsPerIdentity: s.cfg.MaxSessionsPerIdentity,
+		SessionRate:            s.cfg.SessionRate,
+		MemoryLimitBytes:       s.cfg.MemoryLimitBytes,
+		Accounts:               s.cfg.Accounts,
+		Directory:              s.cfg.Directory,
+		Metrics:                s.cfg.Metrics,
+		OnChange: func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.updateHealth()
+		},
+	})
+}
+
+func newBalancer(s *Service) *balancer.Balancer {
+	return balancer.New(balancer.Options{
+		BridgeName:    s.cfg.BridgeName,
+		Directory:     s.cfg.Directory,
+		OnPeerReports: s.Admission.Refresh,
+		Log:           s.cfg.Log,
+		ActiveSessions: func() (active []balancer.Session) {
+			for _, sess := range s.allSessions() {
+				if sess.isActive() {
+					active = append(active, sess)
+				}
+			}
+			return active
+		},
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/status"
@@ -25,8 +25,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/balancer"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -77,6 +78,8 @@ type Config struct {
 	MaxBodyBytes int
 	// MaxSessions and MaxSessionsPerIdentity limit the open sessions. Zero means no limit.
 	MaxSessions, MaxSessionsPerIdentity int
+	// SessionRate limits the rate of new sessions. If it is nil, limits.SessionRate applies.
+	SessionRate *rate.Limiter
 	// MemoryLimitBytes is the memory limit of the container, which also limits the sessions. Zero means no limit.
 	MemoryLimitBytes int64
 	// HeartbeatInterval and MaxSessionAge apply to every session. Zero selects the default of link.BridgeConfig.
@@ -117,18 +120,17 @@ type Service struct {
 
 	cfg Config
 	// routeID is the part of a session secret that identifies this bridge.
-	routeID            string
-	health             *health.Server
-	streamWG           sync.WaitGroup
-	sessionRateLimiter *sessionRateLimiter
-	firstSyncs         *firstSyncGate
-	retries            retryPolicy
+	routeID    string
+	health     *health.Server
+	streamWG   sync.WaitGroup
+	firstSyncs firstSyncGate
 	// unauthenticatedConns tracks the connections that have not authenticated yet.
 	unauthenticatedConns connTracker
 	rejections           *prometheus.CounterVec
 	logLimiter           logLimiter
 	metrics              *sessionMetrics
 	ticker               sessionTicker
+	balancer             *balancer.Balancer
 	// wakeAssigner triggers a new assignment of accounts to replicas.
 	wakeAssigner chan struct{}
 	// pending holds the accounts that the periodic loops must visit, and declarers finds their sessions.
@@ -140,23 +142,8 @@ type Service struct {
 	settingsConflicts atomic.Pointer[map[conflictKey]settingsConflict]
 	handovers         recentHandovers
 
-	// openSessionCount is the number of admitted sessions.
-	openSessionCount atomic.Int64
-
 	mu               sync.Mutex
 	sessionsBySecret map[string]*session
-	// sessionsPerIdentity counts the sessions of each identity, by subject. pendingPerIdentity counts the sessions that
-	// are not admitted yet.
-	sessionsPerIdentity, pendingPerIdentity map[string]int
-	// ledger tracks the admitted sessions, which must stay within limits.
-	ledger *capacity.Ledger
-	limits capacity.Limits
-	// peerReports and hasRoomElsewhere describe the other bridges at the last refreshCapacity.
-	peerReports      []capacity.Report
-	hasRoomElsewhere bool
-	waitlist         capacity.Waitlist
-	// capacityProblemSince is when the capacity check started to fail, or zero while it passes.
-	capacityProblemSince time.Time
 	// sessionsByProcess holds the newest session of each agent process, keyed by session.ProcessID.
 	sessionsByProcess map[string]*session
 	// sessionsByInstanceID maps each instance ID to a session of the identity that used the ID first. registerProcess
@@ -184,19 +171,12 @@ func New(cfg Config) *Service {
 		routeID:              routeForBridge(cfg.BridgeName),
 		health:               health.NewServer(),
 		relays:               map[*relayHandle]bool{},
-		sessionRateLimiter:   newSessionRateLimiter(),
 		unauthenticatedConns: connTracker{connsByRemoteAddr: map[string]*trackedConn{}},
 		rejections:           newRejectionCounter(cfg.Metrics),
 		logLimiter:           logLimiter{windows: map[string]*logWindow{}},
 		metrics:              newSessionMetrics(cfg.Metrics),
 		sessionsBySecret:     map[string]*session{},
-		sessionsPerIdentity:  map[string]int{},
-		pendingPerIdentity:   map[string]int{},
-		ledger:               capacity.NewLedger(),
-		waitlist:             capacity.Waitlist{},
-		limits:               capacity.Limits{MemoryBytes: cfg.MemoryLimitBytes, MaxSessions: cfg.MaxSessions},
-		firstSyncs:           newFirstSyncGate(),
-		retries:              newRetryPolicy(),
+		firstSyncs:           admission.NewFirstSyncGate(totalWindowBytes),
 		sessionsByProcess:    map[string]*session{},
 		sessionsByInstanceID: map[string]*session{},
 		cachingSessions:      map[string]*session{},
@@ -206,7 +186,6 @@ func New(cfg Config) *Service {
 	s.createParts()
 	s.ticker.tokenRevision = cfg.Authenticator.TokenRevision
 	s.updateHealth()
-	s.registerLimitMetric(cfg.Metrics)
 	cfg.Accounts.SetRemovalListener(s.RemoveAccount)
 	return s
 }
@@ -255,9 +234,9 @@ func (s *Service) Drain(ctx context.Context, reason string) {
 	relays := slices.Collect(maps.Keys(s.relays))
 	all := slices.Collect(maps.Values(s.sessionsBySecret))
 	s.mu.Unlock()
-	to := s.listRedirectTargets()
+	to := s.balancer.RedirectTargets()
 	for _, sess := range all {
-		sess.Drain(to.next(), reason)
+		sess.Drain(to.Next(), reason)
 	}
 	for _, r := range relays {
 		wake.Notify(r.drainRequested)
@@ -305,8 +284,8 @@ func (s *Service) openSession(stream agentv1.AgentService_SessionServer) (stream
 	sess.isIdentityShared = isShared
 	if err := s.addSession(sess); err != nil {
 		sess.cancel()
-		if errors.Is(err, errBusy) {
-			_ = stream.Send(errBusy.closeFrame()) // The status also has the reason.
+		if errors.Is(err, admission.ErrBusy) {
+			_ = stream.Send(admission.ErrBusy.CloseFrame()) // The status also has the reason.
 		}
 		return nil, err
 	}
@@ -323,7 +302,7 @@ const (
 // windowBytes returns the flow control window of one session: how many bytes of changes its agent may send before the
 // database has accepted them (link.BridgeConfig.Share).
 func (s *Service) windowBytes() int {
-	return max(totalWindowBytes/int(max(s.openSessionCount.Load(), 1)), minWindowBytes)
+	return max(totalWindowBytes/max(s.Admission.AdmittedCount(), 1), minWindowBytes)
 }
 
 // Inventory implements agentv1.AgentServiceServer.
@@ -362,37 +341,35 @@ func (s *Service) registerProcess(sess *session) (previous *session, idConflict 
 
 // addSession registers a pending session, unless the bridge is draining or a limit has been reached.
 func (s *Service) addSession(sess *session) error {
-	subject := sess.identity.Subject()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.draining {
-		return errShuttingDown
-	}
-	if limit := s.cfg.MaxSessionsPerIdentity; limit > 0 && s.sessionsPerIdentity[subject] >= limit {
-		const advice = "%s has %d sessions on this bridge, the limit set by %s; stop unused agents or raise %[3]s"
-		reason := fmt.Sprintf(advice, subject, limit, "agents.maximumSessionsPerIdentity")
-		err := status.Error(codes.ResourceExhausted, reason)
-		s.recordRejection(rejectedSession, sess.remoteAddr, err)
+	ticket, err := s.Admission.Open(sess.identity.Subject())
+	if err != nil {
+		if !errors.Is(err, admission.ErrBusy) {
+			s.recordRejection(rejectedSession, sess.remoteAddr, err)
+		}
 		return err
 	}
-	if s.hasTooManyPending(subject) {
-		return errBusy
+	sess.ticket = ticket
+
+	s.mu.Lock()
+	isDraining := s.draining
+	if !isDraining {
+		s.sessionsBySecret[sess.secret] = sess
 	}
-	s.sessionsBySecret[sess.secret] = sess
-	s.sessionsPerIdentity[subject]++
-	s.pendingPerIdentity[subject]++
+	s.mu.Unlock()
+	if isDraining {
+		ticket.Close()
+		return errShuttingDown
+	}
 	return nil
 }
 
 func (s *Service) removeSession(sess *session) {
 	instanceID := sess.InstanceID()
 	process := sess.ProcessID()
+	wasAdmitted := sess.ticket.Close()
 
 	s.mu.Lock()
 	delete(s.sessionsBySecret, sess.secret)
-	decrement(s.sessionsPerIdentity, sess.identity.Subject())
-	wasAdmitted := s.removeFromLedger(sess)
-	s.updateHealth()
 	if s.sessionsByProcess[process] == sess {
 		delete(s.sessionsByProcess, process)
 	}

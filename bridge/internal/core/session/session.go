@@ -15,13 +15,12 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
 	"github.com/fairlead/fairlead/internal/catslink"
 	"github.com/fairlead/fairlead/internal/wake"
+	"github.com/fairlead/fairlead/proto/cats"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-
-	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -46,8 +45,8 @@ type session struct {
 
 	// isAdmitted is set once the bridge has admitted the session. Only handleSessionFrame uses it.
 	isAdmitted bool
-	// ledgerEntry is the session's entry in Service.ledger, if it has one. Service.mu guards it.
-	ledgerEntry *capacity.Agent
+	// ticket is set before the session starts, and never changes.
+	ticket *admission.Ticket
 
 	// sessionWriter and inventoryWriter send the frames of their streams. The latter is nil until its stream opens.
 	sessionWriter   *wake.Worker
@@ -66,7 +65,7 @@ type session struct {
 	tickCount int
 	// rejection is why the bridge did not admit the session.
 	rejection error
-	// backlogBytes is the session's part of firstSyncGate.backlogBytes.
+	// backlogBytes is the session's part of the backlog of the firstSyncGate.
 	backlogBytes int
 	// deferredAttaches wait for the firstSyncGate, which a session passes only once.
 	deferredAttaches       []link.Action
@@ -333,3 +332,10 @@ func (sess *session) Context() context.Context { return sess.ctx }
 
 // Log returns the session's logger.
 func (sess *session) Log() *slog.Logger { return sess.log }
+
+// isActive reports whether the session has received a Hello and is not draining.
+func (sess *session) isActive() bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.agent != nil && !sess.draining
+}

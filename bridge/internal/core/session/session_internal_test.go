@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -17,7 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -96,32 +95,6 @@ func TestProblemReport_IsLimited(t *testing.T) {
 		{Account: "in\nvalid", Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED}}})
 	if len(sess.reportedProblems()) > 0 || sess.nextSessionFrame() != nil {
 		t.Error("a problem with an invalid account name was not ignored")
-	}
-}
-
-func TestSession_LimitsPendingSessions(t *testing.T) {
-	s := newUnloadedService()
-	addUntilBusy := func(token string) (added []*session) {
-		for range maxPendingSessions + 1 {
-			sess := &session{service: s, secret: newSecret(), identity: identity.Identity{Name: token}}
-			if errors.Is(s.addSession(sess), errBusy) {
-				break
-			}
-			added = append(added, sess)
-		}
-		return added
-	}
-
-	first, second := addUntilBusy("first"), addUntilBusy("second")
-	if len(first) != maxPendingSessionsPerIdentity || len(first)+len(second) != maxPendingSessions {
-		t.Fatalf("the identities have %d and %d pending sessions", len(first), len(second))
-	}
-	s.removeSession(first[0])
-	if s.tryAdmit(first[0], capacity.Agent{}) {
-		t.Error("a session was admitted after it ended")
-	}
-	if added := addUntilBusy("first"); len(added) != 1 {
-		t.Errorf("%d sessions replaced one that ended", len(added))
 	}
 }
 
@@ -235,5 +208,18 @@ func TestSessions_OmitsUnsupportedAndUnidentifiedAgents(t *testing.T) {
 
 	if got := s.Sessions(); len(got) != 1 || got[0].Agent.GetInstance() != "supported" {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestSession_KeepsNoMetricsAfterItEnds(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	metrics := agentmetrics.New(nil)
+	s := &Service{cfg: Config{AgentMetrics: metrics, MetricsInterval: time.Minute}}
+	sess := &session{service: s, ctx: ctx, agent: &linkv1.Agent{Name: "a"}}
+
+	sess.storeAgentMetrics(nil)
+	if n := metrics.AgentCount(); n != 0 {
+		t.Errorf("the metrics of %d agents are stored", n)
 	}
 }

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/cache"
 	"github.com/fairlead/fairlead/bridge/internal/core/session"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
+	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -294,8 +296,9 @@ func testProcessMovesToAnotherBridge(t *testing.T, d *storetest.DB) {
 
 // testSessionRateLimit opens far more sessions than the rate limit admits within its timeout.
 func testSessionRateLimit(t *testing.T, d *storetest.DB) {
-	w := newFixture(t, d, "b", cache.Options{})
-	remaining, resume := w.service.PauseAdmission() // The result must not depend on how fast sessions arrive.
+	const remaining = limits.SessionRate
+	limiter := rate.NewLimiter(0, remaining) // The result must not depend on how fast sessions arrive.
+	w := newFixtureWith(t, d, "b", cache.Options{}, func(c *session.Config) { c.SessionRate = limiter })
 	codeCounts := map[codes.Code]int{}
 	openSessions := func(bearer string, n int) {
 		var mu sync.Mutex
@@ -324,7 +327,7 @@ func testSessionRateLimit(t *testing.T, d *storetest.DB) {
 	if admitted := 1000 - codeCounts[codes.Unavailable]; admitted == 0 || admitted >= remaining {
 		t.Errorf("of 1000 sessions with %d admissions left: %v", remaining-1, codeCounts)
 	}
-	resume()
+	limiter.SetLimit(limits.SessionRate)
 	w.connect("later", "b").awaitAttached("b")
 }
 

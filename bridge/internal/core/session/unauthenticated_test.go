@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -119,50 +118,6 @@ func TestConnTracker_LimitsTotalBytesWithoutBlockingAgents(t *testing.T) {
 		synctest.Wait()
 		if s.bytesRead != 0 {
 			t.Errorf("%d bytes are still counted", s.bytesRead)
-		}
-	})
-}
-
-func TestAdmission_OneIdentityCannotStarveOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		limiter, rejected := newSessionRateLimiter(), atomic.Int64{}
-		for range 10 {
-			for range 200 { // One identity reconnects in a loop.
-				go func() {
-					if limiter.wait(t.Context(), "one") != nil {
-						rejected.Add(1)
-					}
-				}()
-			}
-			synctest.Wait()
-			if err := limiter.wait(t.Context(), "other"); err != nil {
-				t.Errorf("another one has to wait: %v", err)
-			}
-			time.Sleep(time.Second)
-		}
-		time.Sleep(admissionTimeout)
-		if rejected.Load() == 0 {
-			t.Error("nobody was refused")
-		}
-	})
-}
-
-func TestAdmission_QueuesBurstAndRejectsExcess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		limiter, admitted := newSessionRateLimiter(), atomic.Int64{}
-		var sessions sync.WaitGroup
-		for range 1000 {
-			sessions.Go(func() {
-				if limiter.wait(t.Context(), "one") == nil {
-					admitted.Add(1)
-				}
-			})
-		}
-		sessions.Wait()
-		// The last admission coincides with the deadline, so it can go either way.
-		const want = int64(maxSessionRatePerIdentity + maxSessionRatePerIdentity*admissionTimeout/time.Second)
-		if n := admitted.Load(); n != want && n != want-1 {
-			t.Errorf("%d of 1000 sessions were admitted, want %d", n, want)
 		}
 	})
 }

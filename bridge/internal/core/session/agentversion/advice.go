@@ -48,13 +48,14 @@ func (u UpgradeAdvisor) Advise(agent *linkv1.Agent) UpgradeAdvice {
 func UpgradeReason(agent *linkv1.Agent, bridgeVersion string) string {
 	switch capability := agent.GetCapability(); UpgradeCode(agent, bridgeVersion) {
 	case reasoncode.Unsupported:
-		return fmt.Sprintf("not supported: the agent has capability level %d, and this bridge requires at least %d", capability,
-			link.Oldest)
+		return fmt.Sprintf("not supported: the agent has capability level %d, and this bridge requires at least %d",
+			capability, link.Oldest)
 	case reasoncode.MissingFeatures:
-		return fmt.Sprintf("supported without newer features: the agent has capability level %d, and this bridge has %d", capability,
-			link.Current)
+		return fmt.Sprintf("supported without newer features: the agent has capability level %d, and this bridge has %d",
+			capability, link.Current)
 	case reasoncode.Outdated:
-		return fmt.Sprintf("supported, but the agent (%s) is older than this bridge (%s)", agent.GetVersion(), bridgeVersion)
+		return fmt.Sprintf("supported, but the agent (%s) is older than this bridge (%s)",
+			agent.GetVersion(), bridgeVersion)
 	}
 	return ""
 }

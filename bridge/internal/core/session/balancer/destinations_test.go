@@ -1,4 +1,4 @@
-package session
+package balancer
 
 import (
 	"slices"
@@ -9,10 +9,10 @@ import (
 )
 
 func TestDestinations_PrefersLeastLoadedBridge(t *testing.T) {
-	d := redirectTargets{{"full:1", 9, 20}, {"empty:1", 0, 20}, {"half:1", 2, 20}, {"fuller:1", 10, 20}}
+	d := Targets{{"full:1", 9, 20}, {"empty:1", 0, 20}, {"half:1", 2, 20}, {"fuller:1", 10, 20}}
 	count := map[string]int{}
 	for range 12 {
-		to := d.next()
+		to := d.Next()
 		if len(to) != maxRedirectTargets || slices.Contains(to, "fuller:1") {
 			t.Errorf("sent to %v", to)
 		}
@@ -21,15 +21,15 @@ func TestDestinations_PrefersLeastLoadedBridge(t *testing.T) {
 	if count["empty:1"] != 7 || count["half:1"] != 5 {
 		t.Errorf("twelve agents are spread %v", count)
 	}
-	if to := (redirectTargets)(nil).next(); to != nil {
+	if to := (Targets)(nil).Next(); to != nil {
 		t.Errorf("without an address of any other bridge agents are sent to %v", to)
 	}
 }
 
 func TestDestinations_SkipsFullBridges(t *testing.T) {
-	d := redirectTargets{{"full:1", 1, 0}, {"small:1", 2, 1}, {"large:1", 9, 1}}
+	d := Targets{{"full:1", 1, 0}, {"small:1", 2, 1}, {"large:1", 9, 1}}
 	for _, want := range [][]string{{"small:1", "large:1"}, {"large:1"}, nil} {
-		if got := d.next(); !slices.Equal(got, want) {
+		if got := d.Next(); !slices.Equal(got, want) {
 			t.Errorf("sent to %v, want %v", got, want)
 		}
 	}
@@ -48,7 +48,7 @@ func TestBalancer_MovesNoAgentToFullBridge(t *testing.T) {
 		"load balancer": {[]peerBridge{newPeer("a", "", 1000), newPeer("b", "", 0)}, 0},
 		"redirect":      {[]peerBridge{newPeer("a", "a:1", 5), newPeer("b", "b:1", 0)}, 5},
 	} {
-		if got := (&balancer{}).countSessionsToMove(time.Now(), 100, c.peers); got != c.want {
+		if got := (&Balancer{}).countSessionsToMove(time.Now(), 100, c.peers); got != c.want {
 			t.Errorf("%s: moves %d agents, want %d", name, got, c.want)
 		}
 	}

@@ -1,4 +1,4 @@
-package session
+package admission
 
 import (
 	"fmt"
@@ -43,7 +43,8 @@ type rejectedAgent struct {
 	// hasSession is true if another process serves the account, or if the end of its session is not yet known.
 	hasSession       bool
 	hasRoomElsewhere bool
-	hasEmptyBridge   bool
+	// hasEmptyBridge is true if another bridge has no agents, so that its room is unknown.
+	hasEmptyBridge bool
 }
 
 func (p retryPolicy) delay(now time.Time, agent rejectedAgent) time.Duration {
@@ -68,26 +69,21 @@ func (p retryPolicy) delay(now time.Time, agent rejectedAgent) time.Duration {
 }
 
 // rejectForCapacity records that the bridge has no room for an agent, and returns the response.
-func (s *Service) rejectForCapacity(sess *session, agent capacity.Agent) *retryError {
+func (c *Controller) rejectForCapacity(agent capacity.Agent) *RetryError {
 	now := time.Now()
-	peers := s.peerCapacities()
+	peers := c.peerCapacities()
 	rejected := rejectedAgent{
-		absence:          now.Sub(s.cfg.Directory.LastServedAt(agent.Key.Account)),
-		hasSession:       len(s.cfg.Directory.Sessions(agent.Key.Account)) > 0,
+		absence:          now.Sub(c.opts.Directory.LastServedAt(agent.Key.Account)),
+		hasSession:       len(c.opts.Directory.Sessions(agent.Key.Account)) > 0,
 		hasRoomElsewhere: capacity.HasRoom(peers, agent.Load()),
 		hasEmptyBridge:   capacity.FindEmpty(peers) != "",
 	}
 	if !rejected.hasRoomElsewhere {
-		s.recordNoRoom(agent)
+		c.recordNoRoom(agent)
 	}
-	reason := describeFullBridge(s.Capacity()) + ". " + describeOtherBridges(rejected)
+	reason := describeFullBridge(c.Capacity()) + ". " + describeOtherBridges(rejected)
 
-	s.rejections.WithLabelValues(rejectedCapacity).Inc()
-	if allowed, _ := s.logLimiter.allow(rejectedCapacity, now); allowed {
-		s.cfg.Log.Warn("agent rejected", "what", rejectedCapacity, "identity", sess.identity.ID(),
-			"account", agent.Key.Account, "remote", sess.remoteAddr, "reason", reason)
-	}
-	return &retryError{code: codes.ResourceExhausted, reason: reason, delay: s.retries.delay(now, rejected)}
+	return &RetryError{code: codes.ResourceExhausted, Reason: reason, Delay: c.retries.delay(now, rejected)}
 }
 
 func describeFullBridge(r capacity.Report) string {

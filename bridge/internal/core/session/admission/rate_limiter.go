@@ -1,4 +1,4 @@
-package session
+package admission
 
 import (
 	"context"
@@ -44,7 +44,7 @@ func (a *sessionRateLimiter) wait(ctx context.Context, subject string) error {
 	defer cancel()
 	for _, l := range []*rate.Limiter{a.limiterFor(subject), a.global} {
 		if err := l.Wait(ctx); err != nil {
-			return errBusy
+			return ErrBusy
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package session
+package balancer
 
 import (
 	"fmt"
@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/unreachable"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 func TestExcessSessions_DrainsSessionsAboveShare(t *testing.T) {
@@ -114,7 +113,7 @@ func TestSurgeDetector_SuspendsBalancingDuringSurge(t *testing.T) {
 // every 30 minutes. It updates loads, and returns the numbers of routine reconnects and of moved agents.
 func simulateBalancing(loads []int, period time.Duration) (reconnects, moved int) {
 	random := rand.New(rand.NewPCG(1, 1))
-	balancers := make([]balancer, len(loads))
+	balancers := make([]Balancer, len(loads))
 	start := time.Now()
 	for now := start; now.Sub(start) < period; now = now.Add(balanceInterval) {
 		observed := slices.Clone(loads)
@@ -172,15 +171,15 @@ func TestBalancer_ExcludesFullBridgeFromShare(t *testing.T) {
 	peers := simulatedPeers([]int{100, 100, 0}, 0)
 	peers[0].address = unreachable.Host
 	peers[1].room = 0
-	if n := new(balancer).countSessionsToMove(time.Now(), 100, peers); n != 0 {
+	if n := new(Balancer).countSessionsToMove(time.Now(), 100, peers); n != 0 {
 		t.Errorf("%d agents are moved between two bridges with equal loads", n)
 	}
 }
 
 func TestBalancer_BacksOffIfDrainedAgentReturns(t *testing.T) {
-	s := newUnloadedService()
-	local := []*session{addIdleSession(t, s, "i", link.Current)}
-	b, drainedAt := newBalancer(s), time.Now()
+	local := []Session{&fakeSession{instance: "i"}}
+	b := New(Options{Log: slog.New(slog.DiscardHandler)})
+	drainedAt := time.Now()
 	b.drainedAt["i"] = drainedAt
 
 	if b.checkDrainedAgents(local, drainedAt.Add(reconnectCheckDelay-1)) || b.drainBackoff != balanceInterval {
@@ -217,17 +216,28 @@ func TestBalancer_MovesNoAgentDuringSurgeOrBackoff(t *testing.T) {
 		"surge":   {surgeThreshold + 1, balanceInterval, false},
 		"backoff": {surgeThreshold, balanceInterval - 1, false},
 	} {
-		s := newUnloadedService()
-		s.cfg.BridgeName, s.cfg.Directory = "here", here
+		moved := 0
+		var sessions []Session
 		for i := range c.sessions {
-			addIdleSession(t, s, fmt.Sprint("agent", i), link.Current)
+			sessions = append(sessions, &fakeSession{instance: fmt.Sprint("agent", i), onDrain: func() { moved++ }})
 		}
-		b, now := newBalancer(s), time.Now()
+		b := New(Options{BridgeName: "here", Directory: here, ActiveSessions: func() []Session { return sessions },
+			Log: slog.New(slog.DiscardHandler)})
+		now := time.Now()
 		b.lastDrainAt = now.Add(-c.sinceLastDrain)
 
-		b.rebalance(t.Context(), now)
-		if moved := c.sessions - len(s.activeSessions()); (moved > 0) != c.wantMoved {
+		b.Rebalance(t.Context(), now)
+		if (moved > 0) != c.wantMoved {
 			t.Errorf("%s: %d agents were moved", name, moved)
 		}
 	}
 }
+
+type fakeSession struct {
+	instance string
+	onDrain  func()
+}
+
+func (s *fakeSession) InstanceID() string     { return s.instance }
+func (s *fakeSession) StartedAt() time.Time   { return time.Time{} }
+func (s *fakeSession) Drain([]string, string) { s.onDrain() }

@@ -1,4 +1,4 @@
-package session
+package balancer
 
 import (
 	"cmp"
@@ -13,8 +13,8 @@ import (
 // maxRedirectTargets limits the number of bridge addresses that are sent to one agent.
 const maxRedirectTargets = 3
 
-// redirectTargets is the list of bridges to which drained agents can be redirected.
-type redirectTargets []redirectTarget
+// Targets is the list of bridges to which drained agents can be redirected.
+type Targets []redirectTarget
 
 type redirectTarget struct {
 	address      string
@@ -23,10 +23,10 @@ type redirectTarget struct {
 	room int
 }
 
-// next returns the bridge addresses for the next drained agent, least loaded first. It increments the session count of
+// Next returns the bridge addresses for the next drained agent, least loaded first. It increments the session count of
 // the least loaded bridge, so that successive calls spread the agents. If the result is empty, the agent uses its
 // configured address.
-func (d redirectTargets) next() (addresses []string) {
+func (d Targets) Next() (addresses []string) {
 	slices.SortStableFunc(d, func(a, b redirectTarget) int { return cmp.Compare(a.sessionCount, b.sessionCount) })
 	for i, target := range d {
 		if target.room == 0 || len(addresses) == maxRedirectTargets {
@@ -41,9 +41,9 @@ func (d redirectTargets) next() (addresses []string) {
 	return addresses
 }
 
-// listRedirectTargets returns the other running bridges that advertise an address for agents.
-func (s *Service) listRedirectTargets() (d redirectTargets) {
-	for _, p := range s.listPeers() {
+// RedirectTargets returns the other running bridges that advertise an address for agents.
+func (b *Balancer) RedirectTargets() (d Targets) {
+	for _, p := range b.listPeers() {
 		if p.address != "" {
 			d = append(d, p.redirectTarget)
 		}
@@ -58,22 +58,31 @@ type peerBridge struct {
 	report capacity.Report
 }
 
-func (s *Service) listPeers() (peers []peerBridge) {
-	sessions := s.peerSessionCounts()
-	for _, b := range s.cfg.Directory.OtherBridges() {
-		report := capacity.ParseReport(b.Name, b.Version, b.CapacityJSON)
+func (b *Balancer) listPeers() (peers []peerBridge) {
+	sessions := b.peerSessionCounts()
+	for _, other := range b.opts.Directory.OtherBridges() {
+		report := capacity.ParseReport(other.Name, other.Version, other.CapacityJSON)
 		if report.IsUnknown {
-			report.Open = capacity.Load{Sessions: sessions[b.Name], Accounts: sessions[b.Name]}
+			report.Open = capacity.Load{Sessions: sessions[other.Name], Accounts: sessions[other.Name]}
 		}
-		target := redirectTarget{address: b.AgentAddress, sessionCount: sessions[b.Name], room: report.Room()}
+		target := redirectTarget{address: other.AgentAddress, sessionCount: sessions[other.Name],
+			room: report.Room()}
 		peers = append(peers, peerBridge{redirectTarget: target, report: report})
 	}
 	return peers
 }
 
+// PeerReports returns the capacity of the other running bridges.
+func (b *Balancer) PeerReports() (reports []capacity.Report) {
+	for _, p := range b.listPeers() {
+		reports = append(reports, p.report)
+	}
+	return reports
+}
+
 // peerSessionCounts returns the number of sessions on each other live bridge.
-func (s *Service) peerSessionCounts() map[string]int {
-	count := s.cfg.Directory.SessionCounts()
-	delete(count, s.cfg.BridgeName)
+func (b *Balancer) peerSessionCounts() map[string]int {
+	count := b.opts.Directory.SessionCounts()
+	delete(count, b.opts.BridgeName)
 	return count
 }

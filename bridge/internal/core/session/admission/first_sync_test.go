@@ -1,4 +1,4 @@
-package session
+package admission
 
 import (
 	"sync/atomic"
@@ -9,12 +9,12 @@ import (
 
 func TestFirstSyncGate_WaitsForBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		gate := newFirstSyncGate()
-		gate.backlogBytes.Store(totalWindowBytes + 1)
+		gate := NewFirstSyncGate(1000)
+		gate.AddBacklog(1001)
 		var started atomic.Int64
 		for range 100 {
 			go func() {
-				gate.wait(t.Context())
+				gate.Wait(t.Context())
 				started.Add(1)
 			}()
 		}
@@ -23,7 +23,7 @@ func TestFirstSyncGate_WaitsForBacklog(t *testing.T) {
 		if n := started.Load(); n != 1 {
 			t.Errorf("%d first syncs started during the backlog, want 1", n)
 		}
-		gate.backlogBytes.Store(0)
+		gate.AddBacklog(-1)
 		time.Sleep(2 * time.Second)
 		if n := started.Load(); n != 100 {
 			t.Errorf("%d first syncs started after the backlog, want 100", n)
@@ -33,12 +33,12 @@ func TestFirstSyncGate_WaitsForBacklog(t *testing.T) {
 
 func TestFirstSyncGate_KeepsPaceDuringLongBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		gate := newFirstSyncGate()
-		gate.backlogBytes.Store(totalWindowBytes + 1)
+		gate := NewFirstSyncGate(1000)
+		gate.AddBacklog(1001)
 		var started atomic.Int64
 		for range 1000 {
 			go func() {
-				gate.wait(t.Context())
+				gate.Wait(t.Context())
 				started.Add(1)
 			}()
 		}

@@ -1,28 +1,31 @@
-package session
-
-import (
-	"context"
-	"math"
-	"slices"
-	"time"
-
-	"github.com/fairlead/fairlead/internal/wake"
-)
-
-// This file balances agents across bridges. A Kubernetes Service or a load balancer distributes agents only when they
-// connect, so a new bridge would get no agents until sessions reach their maximum age. Each bridge therefore counts the
-// sessions of all bridges, and drains some of its own sessions if it has many more than its share.
+// Package balancer balances agents across bridges. A Kubernetes Service or a load balancer distributes agents only when
+// they connect, so a new bridge would get no agents until sessions reach their maximum age. Each bridge therefore
+// counts the sessions of all bridges, and drains some of its own sessions if it has many more than its share.
 //
 // A drained agent is redirected to the least loaded bridges if those have their own addresses (destinations.go).
 // Otherwise, the load balancer picks the bridge, so nothing is drained while that could be a full bridge.
 //
 // A bridge that never receives a drained agent is excluded from the calculation. Such a bridge is typically the sidecar
 // of a Clouddriver that the agents' Service does not select, such as clouddriver-ro or clouddriver-caching.
+package balancer
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/wake"
+)
 
 const (
 	// balanceInterval is the time between two balancing rounds. Each round drains up to drainBatchSize sessions, or a
 	// quarter of the average number of sessions per bridge if that is more.
-	balanceInterval = 5 * time.Second
+	balanceInterval = admission.RefreshInterval
 	drainBatchSize  = 20
 	// maxRebalanceDelay caps the backoff between rounds that drain sessions. The backoff grows when drained agents
 	// reconnect to this same bridge, because then no load balancer is distributing the connections.
@@ -89,9 +92,35 @@ func (c *surgeDetector) observe(total int, moving bool) bool {
 	return c.cooldownRounds > 0
 }
 
-// balancer drains excess sessions. Only Service.runBalancer uses it.
-type balancer struct {
-	service *Service
+// Session is a session that can be moved to another bridge.
+type Session interface {
+	InstanceID() string
+	StartedAt() time.Time
+	// Drain asks the agent to reconnect to one of the addresses, or to its configured address if there are none.
+	Drain(to []string, reason string)
+}
+
+// Directory knows the other bridges. It is implemented by directory.Directory.
+type Directory interface {
+	OtherBridges() []store.Bridge
+	SessionCounts() map[string]int
+	CheckWritable(ctx context.Context) error
+}
+
+// Options holds the dependencies of a Balancer.
+type Options struct {
+	BridgeName string
+	Directory  Directory
+	// ActiveSessions returns the sessions that have received a Hello and are not draining.
+	ActiveSessions func() []Session
+	// OnPeerReports receives the capacity of the other bridges before each round.
+	OnPeerReports func(now time.Time, reports []capacity.Report)
+	Log           *slog.Logger
+}
+
+// Balancer drains excess sessions. Only RedirectTargets and PeerReports may be called while it runs.
+type Balancer struct {
+	opts Options
 	// drainedAt maps an agent's instance ID to the time at which its session was drained. checkDrainedAgents removes
 	// the entry.
 	drainedAt    map[string]time.Time
@@ -141,55 +170,58 @@ func (f roundsWithoutAgentsByBridge) isEligible(name string, sessions int) bool 
 	return sessions > 0 || f[name] < maxRoundsWithoutAgents
 }
 
-func newBalancer(s *Service) *balancer {
-	return &balancer{service: s, drainedAt: map[string]time.Time{}, drainBackoff: balanceInterval,
+// New returns a Balancer.
+func New(opts Options) *Balancer {
+	return &Balancer{opts: opts, drainedAt: map[string]time.Time{}, drainBackoff: balanceInterval,
 		roundsWithoutAgents: roundsWithoutAgentsByBridge{}}
 }
 
-func (s *Service) runBalancer(ctx context.Context) {
-	b := newBalancer(s)
+// Run balances the agents until ctx is canceled.
+func (b *Balancer) Run(ctx context.Context) {
 	for now := range wake.Every(ctx, balanceInterval) {
-		s.refreshCapacity(now)
-		b.rebalance(ctx, now)
+		b.opts.OnPeerReports(now, b.PeerReports())
+		b.Rebalance(ctx, now)
 	}
 }
 
-func (b *balancer) rebalance(ctx context.Context, now time.Time) {
-	local := b.service.activeSessions()
+// Rebalance runs one round.
+func (b *Balancer) Rebalance(ctx context.Context, now time.Time) {
+	local := b.opts.ActiveSessions()
 	if b.checkDrainedAgents(local, now) {
-		for _, name := range b.roundsWithoutAgents.recordRound(b.service.peerSessionCounts()) {
-			b.service.cfg.Log.Info("no agents are connecting to a bridge; excluding it from rebalancing until an agent connects",
+		for _, name := range b.roundsWithoutAgents.recordRound(b.peerSessionCounts()) {
+			b.opts.Log.Info("no agents are connecting to a bridge; excluding it from rebalancing until an agent connects",
 				"bridge", name)
 		}
 	}
 	total := len(local)
-	for _, n := range b.service.peerSessionCounts() {
+	for _, n := range b.peerSessionCounts() {
 		total += n
 	}
-	if b.surgeDetector.observe(total, len(b.drainedAt) > 0) || !b.lastDrainAt.IsZero() &&
-		now.Sub(b.lastDrainAt) < b.drainBackoff {
+	isSurge := b.surgeDetector.observe(total, len(b.drainedAt) > 0)
+	isBackingOff := !b.lastDrainAt.IsZero() && now.Sub(b.lastDrainAt) < b.drainBackoff
+	if isSurge || isBackingOff {
 		return
 	}
-	n := b.countSessionsToMove(now, len(local), b.service.listPeers())
+	n := b.countSessionsToMove(now, len(local), b.listPeers())
 	if n == 0 {
 		return
 	}
-	if err := b.service.cfg.Directory.CheckWritable(ctx); err != nil {
+	if err := b.opts.Directory.CheckWritable(ctx); err != nil {
 		return // No other bridge could find a moved agent.
 	}
 	// Drain the oldest sessions first, so that recently moved agents are not moved again.
-	slices.SortFunc(local, func(x, y *session) int { return x.startedAt.Compare(y.startedAt) })
+	slices.SortFunc(local, func(x, y Session) int { return x.StartedAt().Compare(y.StartedAt()) })
 	b.lastDrainAt = now
-	to := b.service.listRedirectTargets()
+	to := b.RedirectTargets()
 	for _, sess := range local[:min(n, len(local))] {
 		b.drainedAt[sess.InstanceID()] = now
-		sess.Drain(to.next(), "another bridge has fewer agents")
+		sess.Drain(to.Next(), "another bridge has fewer agents")
 	}
-	b.service.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(local))
+	b.opts.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(local))
 }
 
 // countSessionsToMove returns how many sessions to drain in this round. Only bridges with room share the load.
-func (b *balancer) countSessionsToMove(now time.Time, local int, peers []peerBridge) int {
+func (b *Balancer) countSessionsToMove(now time.Time, local int, peers []peerBridge) int {
 	total := local
 	loads := map[string]int{}
 	// Redirected agents can use all of directRoom. A load balancer may pick the bridge with the smallest room.
@@ -215,7 +247,7 @@ func (b *balancer) countSessionsToMove(now time.Time, local int, peers []peerBri
 }
 
 // needsRebalance reports whether a rebalance is in progress or must start. loads has the sessions of the other bridges.
-func (b *balancer) needsRebalance(now time.Time, local int, loads map[string]int) bool {
+func (b *Balancer) needsRebalance(now time.Time, local int, loads map[string]int) bool {
 	if now.Sub(b.lastDrainAt) < rebalancePeriod {
 		return true
 	}
@@ -230,7 +262,7 @@ func (b *balancer) needsRebalance(now time.Time, local int, loads map[string]int
 // checkDrainedAgents checks where drained agents have reconnected, and increases the backoff if most of them returned
 // to this bridge. It skips agents that were drained less than reconnectCheckDelay ago. It reports whether it checked
 // any agent.
-func (b *balancer) checkDrainedAgents(local []*session, now time.Time) bool {
+func (b *Balancer) checkDrainedAgents(local []Session, now time.Time) bool {
 	if len(b.drainedAt) == 0 {
 		return false
 	}
@@ -253,20 +285,11 @@ func (b *balancer) checkDrainedAgents(local []*session, now time.Time) bool {
 	switch {
 	case returned > 0 && returned >= 4*moved:
 		b.drainBackoff = min(max(2*b.drainBackoff, time.Minute), maxRebalanceDelay)
-		b.service.cfg.Log.Warn("agents that were moved to other bridges reconnected here; "+
+		b.opts.Log.Warn("agents that were moved to other bridges reconnected here; "+
 			"the load balancer is not distributing connections",
 			"returned", returned, "total", returned+moved, "next_try", b.drainBackoff.String())
 	case moved > 0:
 		b.drainBackoff = balanceInterval
 	}
 	return moved+returned > 0
-}
-
-// activeSessions returns the sessions that have received a Hello and are not draining.
-func (s *Service) activeSessions() []*session {
-	return slices.DeleteFunc(s.allSessions(), func(sess *session) bool {
-		sess.mu.Lock()
-		defer sess.mu.Unlock()
-		return sess.agent == nil || sess.draining
-	})
 }
