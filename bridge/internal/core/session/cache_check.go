@@ -1,8 +1,6 @@
 package session
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cachecheck"
@@ -16,14 +14,10 @@ import (
 // checkedSessions implements cachecheck.Sessions.
 type checkedSessions struct{ service *Service }
 
-func (c checkedSessions) CachedAccounts() []string {
-	c.service.mu.Lock()
-	defer c.service.mu.Unlock()
-	return slices.Collect(maps.Keys(c.service.cachingSessions))
-}
+func (c checkedSessions) CachedAccounts() []string { return c.service.holders.accounts() }
 
 func (c checkedSessions) CachingSession(account string) cachecheck.Session {
-	if sess := c.service.cachingSession(account); sess != nil {
+	if sess := c.service.holders.find(account); sess != nil {
 		return sess
 	}
 	return nil

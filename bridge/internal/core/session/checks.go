@@ -23,7 +23,7 @@ func (s *Service) Run(ctx context.Context) error {
 	s.cfg.Directory.Watch(&s.pending.fences)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { s.runAssigner(ctx) })
+	wg.Go(func() { s.assigner.Run(ctx) })
 	wg.Go(func() { s.runCacheChecks(ctx) })
 	wg.Go(func() { s.balancer.Run(ctx) })
 	fences := time.NewTicker(min(s.cfg.CacheCheckInterval, fenceCheckInterval))

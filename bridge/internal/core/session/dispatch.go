@@ -119,6 +119,7 @@ func (sess *session) applyEvent(n link.Note) {
 		sess.accounts.ensure(n.Account).epoch = 0
 		sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call giveUpCaching.
 	case link.NoteStandby:
+		sess.service.assigner.MarkChanged(n.Account)
 		sess.accounts.ensure(n.Account).isOnStandby = true
 		sess.accounts.ensure(n.Account).takeoverEpoch = 0
 	case link.NoteDraining:

@@ -34,7 +34,7 @@ func (s *Service) RemoveAccountsWithoutAgent(ctx context.Context, names ...strin
 
 // CountGroupsInSync returns the number of row groups that a cache check of the account reads.
 func (s *Service) CountGroupsInSync(account string) int {
-	sess := s.cachingSession(account)
+	sess := s.holders.find(account)
 	if sess == nil {
 		return 0
 	}

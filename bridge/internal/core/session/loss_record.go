@@ -77,7 +77,7 @@ func (c *lossRecorder) recordLosses(ctx context.Context) error {
 	}
 
 	for _, account := range c.escalateLosses() {
-		if sess := s.cachingSession(account); sess != nil {
+		if sess := s.holders.find(account); sess != nil {
 			s.pending.losses.Add(sess.accountsWithRepairState()...)
 		}
 	}
@@ -130,7 +130,7 @@ func (sess *session) accountsWithRepairState() (accounts []string) {
 }
 
 func (c *lossRecorder) recordLoss(ctx context.Context, account string) error {
-	sess := c.service.cachingSession(account)
+	sess := c.service.holders.find(account)
 	if sess == nil || sess.expectsMissingRows(account) {
 		return nil
 	}
@@ -153,7 +153,7 @@ func (c *lossRecorder) StartRecorded(ctx context.Context) error {
 	}
 	lost, err := c.service.cfg.Fences.AccountsWithLostRows(ctx)
 	for account := range lost {
-		if sess := c.service.cachingSession(account); sess != nil {
+		if sess := c.service.holders.find(account); sess != nil {
 			sess.requestRepair(account)
 		}
 	}

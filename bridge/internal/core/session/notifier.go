@@ -3,7 +3,6 @@ package session
 import (
 	"time"
 
-	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -40,7 +39,7 @@ func (nt *notifier) handleEvent(n link.Note) {
 	case link.NoteWithdrawn:
 		cfg.Router.RemoveRoute(sess.id, n.Account)
 		cfg.Directory.RemoveSessionAccount(sess.id, n.Account)
-		wake.Notify(sess.service.wakeAssigner)
+		sess.service.assigner.Wake()
 	case link.NoteAttached, link.NoteContinued:
 		if nt.latestEpochs == nil {
 			nt.latestEpochs = map[string]uint64{}

@@ -4,6 +4,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cachecheck"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/assigner"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/balancer"
 )
 
@@ -24,6 +25,7 @@ func (s *Service) createParts() {
 	s.UnsupportedAgents = agentversion.NewUnsupportedAgents()
 	s.Admission = newAdmission(s)
 	s.balancer = newBalancer(s)
+	s.assigner = newAssigner(s)
 	s.CacheChecks = newCacheChecks(s)
 }
 
@@ -74,6 +76,24 @@ func newBalancer(s *Service) *balancer.Balancer {
 				}
 			}
 			return active
+		},
+	})
+}
+
+func newAssigner(s *Service) *assigner.Assigner {
+	return assigner.New(assigner.Options{
+		BridgeName:           s.cfg.BridgeName,
+		Directory:            s.cfg.Directory,
+		Fences:               s.cfg.Fences,
+		PauseReason:          s.cfg.Accounts.PauseReason,
+		MaxInterval:          s.cfg.CacheCheckInterval,
+		ReconnectGracePeriod: s.cfg.ReconnectGracePeriod,
+		TakeoverDelay:        s.cfg.TakeoverDelay,
+		DeclaringSessions: func(account string) (sessions []assigner.Session) {
+			for _, d := range s.declarers.find(account) {
+				sessions = append(sessions, d.session)
+			}
+			return sessions
 		},
 	})
 }

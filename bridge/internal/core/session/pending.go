@@ -14,7 +14,7 @@ import (
 
 // pendingAccounts holds the accounts that each loop must visit.
 type pendingAccounts struct {
-	verdicts, fences, assignments, repairs, settings dirty.Set
+	verdicts, fences, repairs, settings dirty.Set
 	// losses holds the accounts that have lost rows.
 	losses dirty.Set
 }
@@ -26,8 +26,6 @@ func (p *pendingAccounts) observeEvent(n link.Note) {
 		p.verdicts.Add(n.Account)
 	case link.NoteAttached, link.NoteContinued:
 		p.fences.Add(n.Account)
-	case link.NoteStandby:
-		p.assignments.Add(n.Account)
 	default: // No loop depends on the other events.
 	}
 }

@@ -45,9 +45,7 @@ type resyncRequest struct {
 // their bodies, with the agent's records. An older agent only compares. An empty kind selects all kinds. Resync waits
 // until every row group that could be listed is either in sync or has exhausted its retries.
 func (s *Service) Resync(ctx context.Context, account, kind string) (*adminv1.ResyncAccountResponse, error) {
-	s.mu.Lock()
-	sess := s.cachingSessions[account]
-	s.mu.Unlock()
+	sess := s.holders.find(account)
 	if sess == nil {
 		return nil, ErrNotAttached
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/assigner"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/balancer"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
@@ -131,8 +132,8 @@ type Service struct {
 	metrics              *sessionMetrics
 	ticker               sessionTicker
 	balancer             *balancer.Balancer
-	// wakeAssigner triggers a new assignment of accounts to replicas.
-	wakeAssigner chan struct{}
+	assigner             *assigner.Assigner
+	holders              holderIndex
 	// pending holds the accounts that the periodic loops must visit, and declarers finds their sessions.
 	pending   pendingAccounts
 	declarers declarerIndex
@@ -149,8 +150,6 @@ type Service struct {
 	// sessionsByInstanceID maps each instance ID to a session of the identity that used the ID first. registerProcess
 	// uses it to detect another identity that uses the same ID.
 	sessionsByInstanceID map[string]*session
-	// cachingSessions maps each account to the session that caches it.
-	cachingSessions map[string]*session
 	// relays is the set of streams that this bridge relays to other bridges. Drain waits for them to end.
 	relays          map[*relayHandle]bool
 	ready, draining bool
@@ -179,8 +178,6 @@ func New(cfg Config) *Service {
 		firstSyncs:           admission.NewFirstSyncGate(totalWindowBytes),
 		sessionsByProcess:    map[string]*session{},
 		sessionsByInstanceID: map[string]*session{},
-		cachingSessions:      map[string]*session{},
-		wakeAssigner:         make(chan struct{}, 1),
 	}
 	s.losses = newLossRecorder(s)
 	s.createParts()
@@ -213,9 +210,7 @@ func (s *Service) Sessions() []Summary {
 // KindStatus returns the cache status of an account on this bridge. synced lists the types whose rows and links match
 // the cluster. pending lists the types that differ or have not been compared.
 func (s *Service) KindStatus(account string) (synced, pending []string) {
-	s.mu.Lock()
-	sess := s.cachingSessions[account]
-	s.mu.Unlock()
+	sess := s.holders.find(account)
 	if sess == nil {
 		return nil, nil
 	}

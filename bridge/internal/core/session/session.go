@@ -55,7 +55,7 @@ type session struct {
 	// it has work, because there are many sessions and most are idle.
 	actionWorker, notifierWorker *wake.Worker
 	actionRunner                 *actionRunner
-	// acquiredAccounts includes the accounts that Service.cachingSessions maps to this session. Service.mu guards it.
+	// acquiredAccounts includes the accounts that Service.holders maps to this session. That index's lock guards it.
 	acquiredAccounts []string
 
 	mu           sync.Mutex

@@ -3,74 +3,28 @@ package session
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
-	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
 // This file decides which of several sessions caches an account. That session is the account's holder. It keeps the
-// account until it disconnects or the account is reassigned (assigner.go). A holder on this bridge is looked up in
-// memory. A holder on another bridge is looked up in the database, in the transaction that increments the epoch.
-
-// tryAcquireAccount makes sess the session that caches an account. If a session of another process already caches the
-// account, it returns that agent's name instead, and sess must go on standby.
-func (s *Service) tryAcquireAccount(sess *session, account, instance string) (heldBy string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if h := s.cachingSessions[account]; h != nil && h != sess && h.InstanceID() != instance {
-		return h.AgentName()
-	}
-	s.setCachingSession(sess, account)
-	return ""
-}
-
-// setCachingSession records that sess caches an account. The caller holds s.mu.
-func (s *Service) setCachingSession(sess *session, account string) {
-	s.cachingSessions[account] = sess
-	if !slices.Contains(sess.acquiredAccounts, account) {
-		sess.acquiredAccounts = append(sess.acquiredAccounts, account)
-	}
-}
-
-// clearCachingSession records that sess no longer caches an account, or any account if account is empty. It reports
-// whether sess was caching such an account.
-func (s *Service) clearCachingSession(sess *session, account string) (held bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	isCleared := func(name string) bool { return account == "" || account == name }
-	for _, name := range sess.acquiredAccounts {
-		if isCleared(name) && s.cachingSessions[name] == sess {
-			delete(s.cachingSessions, name)
-			s.pending.assignments.Add(name)
-			held = true
-		}
-	}
-	sess.acquiredAccounts = slices.DeleteFunc(sess.acquiredAccounts, isCleared)
-	return held
-}
-
-// giveUpCaching records that the session no longer caches an account, or any account if account is empty. It wakes the
-// assigner, so that a standby session can attach the account.
-func (sess *session) giveUpCaching(account string) {
-	if sess.service.clearCachingSession(sess, account) {
-		wake.Notify(sess.service.wakeAssigner)
-	}
-}
+// account until it disconnects or the account is reassigned (package assigner). A holder on this bridge is looked up
+// in memory. A holder on another bridge is looked up in the database, in the transaction that increments the epoch.
 
 func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 	sess := a.session
 	result := link.AttachResult{Account: act.Account}
-	takeoverEpoch, previous := sess.consumeTakeoverEpoch(act.Account), sess.service.cachingSession(act.Account)
+	takeoverEpoch := sess.consumeTakeoverEpoch(act.Account)
+	previous := sess.service.holders.find(act.Account)
 	if previous != nil && previous != sess && previous.epoch(act.Account) != takeoverEpoch {
 		takeoverEpoch = 0 // Do not take over: the other session has reattached in the meantime.
 	}
 	if reason := sess.service.cfg.Accounts.PauseReason(act.Account); reason != "" {
 		result.StandBy = reason
 	} else if takeoverEpoch == 0 {
-		if holder := sess.service.tryAcquireAccount(sess, act.Account, act.Instance); holder != "" {
+		if holder := sess.service.holders.tryAcquire(sess, act.Account, act.Instance); holder != "" {
 			result.StandBy = "agent " + holder + " is caching the account"
 		}
 	}
@@ -85,7 +39,8 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 			IsReattach:    sess.wasAttached(act.Account),
 			IsPolling:     sess.service.cfg.IsPolling,
 		})
-		result.Epoch, result.Continues = attached.Epoch, attached.Resumed
+		result.Epoch = attached.Epoch
+		result.Continues = attached.Resumed
 		if attached.HolderBridge != "" {
 			result.StandBy = "an agent on bridge " + attached.HolderBridge + " is caching the account"
 		}
@@ -97,18 +52,16 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 	case result.Err != nil && ctx.Err() == nil:
 		sess.log.Warn("failed to attach account; retrying", "account", act.Account, "error", result.Err.Error())
 	case result.Err == nil && result.StandBy == "" && takeoverEpoch != 0:
-		sess.service.replaceCachingSession(sess, previous, act.Account)
+		sess.takeOver(previous, act.Account)
 	}
 	sess.updateStateMachine(func(now time.Time) {
 		sess.stateMachine.AttachDone(now, result)
 		sess.dispatchActions() // The state machine may ignore the result, and only its events update the epoch.
 		sess.beginRepair(act.Account, attached)
 	})
-	if !sess.servesAccount(act.Account) || result.StandBy != "" || result.Err != nil &&
-		errors.Is(result.Err, store.ErrAccountReturned) {
-		// Give up the account, so that other sessions need not wait for this session. The attach did not take effect
-		// for one of three reasons: this session no longer serves the account, the account was handed back to
-		// Clouddriver's built-in provider, or this session is on standby.
+	isReturned := errors.Is(result.Err, store.ErrAccountReturned)
+	if !sess.servesAccount(act.Account) || result.StandBy != "" || isReturned {
+		// The attach did not take effect, so other sessions must not wait for this one.
 		sess.giveUpCaching(act.Account)
 	}
 }
@@ -129,22 +82,22 @@ func (a *actionRunner) linkPolledRows(ctx context.Context, fence store.Fence) {
 	}
 }
 
-func (s *Service) cachingSession(account string) *session {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.cachingSessions[account]
-}
-
-// replaceCachingSession makes sess the session that caches an account, and notifies the previous session that it must
-// stop caching the account.
-func (s *Service) replaceCachingSession(sess, previous *session, account string) {
-	s.mu.Lock()
-	s.setCachingSession(sess, account)
-	s.mu.Unlock()
+// takeOver makes the session cache an account, and makes the previous session, if any, stop caching it.
+func (sess *session) takeOver(previous *session, account string) {
+	sess.service.holders.replace(sess, account)
 	if previous != nil && previous != sess {
 		previous.updateStateMachine(func(now time.Time) {
 			previous.stateMachine.Fenced(now, account, previous.accounts.get(account).epoch)
 		})
+	}
+}
+
+// giveUpCaching records that the session no longer caches an account, or any account if account is empty. It wakes the
+// assigner, so that a standby session can attach the account.
+func (sess *session) giveUpCaching(account string) {
+	if vacated := sess.service.holders.remove(sess, account); len(vacated) > 0 {
+		sess.service.assigner.MarkChanged(vacated...)
+		sess.service.assigner.Wake()
 	}
 }
 
@@ -184,4 +137,27 @@ func (sess *session) wasAttached(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	return sess.accounts.get(account).wasAttached
+}
+
+// IsOnStandby reports whether the session could cache an account, but does not.
+func (sess *session) IsOnStandby(account string) bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return !sess.draining && sess.accounts.get(account).isOnStandby
+}
+
+// releaseFencesTimeout is the timeout for the database write in releaseFences. If the write fails, other replicas wait
+// for Config.ReconnectGracePeriod, as after any disconnect.
+const releaseFencesTimeout = 3 * time.Second
+
+// releaseFences records in the database that a process that has shut down cleanly no longer caches its accounts. Other
+// replicas can then attach the accounts without waiting for Config.ReconnectGracePeriod.
+func (sess *session) releaseFences(accounts []string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(sess.ctx), releaseFencesTimeout)
+	defer cancel()
+	if err := sess.service.cfg.Fences.ReleaseFences(ctx, sess.InstanceID(), accounts); err != nil {
+		sess.log.Debug("failed to release the accounts of a stopped agent", "error", err)
+	}
+	sess.service.assigner.MarkChanged(accounts...)
+	sess.service.assigner.Wake()
 }
