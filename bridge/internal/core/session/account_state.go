@@ -4,6 +4,7 @@ import (
 	"slices"
 	"unique"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacherepair"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -17,17 +18,13 @@ type accountState struct {
 	wasAttached bool
 	// epoch is the epoch of the current attach, and repair is its repair state. Without an attach, both are zero.
 	epoch  uint64
-	repair *cacheRepair
+	repair *cacherepair.Attach
 	// takeoverEpoch is the epoch of the caching session, if the assigner has allowed this session to take over.
 	takeoverEpoch uint64
 	accessReport  encodedAccessReport
 	// health is what the agent last reported, or nil.
 	health    *reportedHealth
 	rowGroups rowGroupStates
-}
-
-func (a accountState) hasListFailures() bool {
-	return a.health != nil && len(a.health.listFailures) > 0
 }
 
 // accountStates holds the accounts that a session serves or has attached, by name.

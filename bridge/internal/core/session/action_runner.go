@@ -88,7 +88,7 @@ func (a *actionRunner) startAction(action link.Action) {
 			groups, err := a.cache().StoredGroups(ctx, act.Account)
 			a.session.updateStateMachine(func(now time.Time) {
 				if err == nil {
-					a.session.recordStoredGroups(act, groups)
+					a.session.accounts.get(act.Account).repair.RecordStoredGroups(act.Epoch, groups)
 				}
 				a.session.stateMachine.GroupsDone(now, link.GroupsResult{
 					Account: act.Account,
@@ -258,7 +258,7 @@ func (a *actionRunner) deletePolledRows(ctx context.Context, n link.Note) {
 		a.session.log.Warn("failed to delete rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
 			"error", err.Error())
 	case deleted > 0:
-		a.session.service.CacheChecks.ObservePolledRows(n.Account, a.session.service.handovers.lastPollEnd(n.Account))
+		a.session.service.CacheChecks.ObservePolledRows(n.Account, a.session.service.repairer.LastPollEnd(n.Account))
 		a.session.log.Info("deleted rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
 			"rows", deleted)
 	}

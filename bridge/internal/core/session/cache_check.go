@@ -48,7 +48,7 @@ func (sess *session) reportDifference(n link.Note) {
 func (sess *session) GroupsToCheck(account string) []link.GroupSize {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	if sess.isWaitingForRepair(account) {
+	if sess.accounts.get(account).repair.IsWaiting() {
 		return nil
 	}
 	return sess.stateMachine.GroupSizes(account)

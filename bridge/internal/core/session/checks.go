@@ -24,8 +24,12 @@ func (s *Service) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.assigner.Run(ctx) })
-	wg.Go(func() { s.runCacheChecks(ctx) })
 	wg.Go(func() { s.balancer.Run(ctx) })
+	wg.Go(func() { s.repairer.Run(ctx) })
+	if !s.cfg.IsPolling {
+		wg.Go(func() { s.CacheChecks.Run(ctx) })
+	}
+
 	fences := time.NewTicker(min(s.cfg.CacheCheckInterval, fenceCheckInterval))
 	defer fences.Stop()
 	for {
@@ -45,17 +49,6 @@ func (s *Service) Run(ctx context.Context) error {
 			s.checkReplicaSettings(time.Now())
 		}
 	}
-}
-
-// runCacheChecks checks and repairs the cache until ctx is canceled.
-func (s *Service) runCacheChecks(ctx context.Context) {
-	if s.cfg.IsPolling {
-		return
-	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { s.runRepairs(ctx) })
-	s.CacheChecks.Run(ctx)
 }
 
 // RemoveAccount makes all sessions stop serving an account that is being removed. A session normally also discards the

@@ -98,7 +98,7 @@ const maxPendingEvents = 1000
 // needed. The caller holds the session lock.
 func (sess *session) applyEvent(n link.Note) {
 	sess.updateResync(n)
-	sess.updateRepair(n)
+	sess.accounts.get(n.Account).repair.Observe(n)
 	sess.reportDifference(n)
 	sess.service.pending.observeEvent(n)
 	sess.service.metrics.observeEvent(n)
@@ -117,6 +117,7 @@ func (sess *session) applyEvent(n link.Note) {
 		sess.markAttached(n)
 	case link.NoteDetached:
 		sess.accounts.ensure(n.Account).epoch = 0
+		sess.accounts.ensure(n.Account).repair = nil
 		sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call giveUpCaching.
 	case link.NoteStandby:
 		sess.service.assigner.MarkChanged(n.Account)
@@ -130,7 +131,8 @@ func (sess *session) applyEvent(n link.Note) {
 		sess.setRowGroupInSync(n.Account, n.Group, n.Agreed)
 		return
 	case link.NoteAgreed:
-		if sess.setRowGroupInSync(n.Account, n.Group, true) && sess.mayHavePolledRows(n.Account) {
+		hasChanged := sess.setRowGroupInSync(n.Account, n.Group, true)
+		if hasChanged && sess.accounts.get(n.Account).repair.MayHavePolledRows() {
 			sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call deletePolledRows.
 		}
 		return

@@ -65,7 +65,7 @@ func startFakeFleet(t *testing.T, size int, tickInterval time.Duration) *fakeFle
 		cancel()
 		wg.Wait()
 	})
-	wg.Go(func() { service.runRepairs(ctx) })
+	wg.Go(func() { service.repairer.Run(ctx) })
 	f.wait(time.Millisecond) // Loops that wake at the same simulated instant would run in a random order.
 	wg.Go(func() { service.CacheChecks.Run(ctx) })
 	for first := range min(size, maxFakeAgents) {

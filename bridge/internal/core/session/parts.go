@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cachecheck"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacherepair"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/assigner"
@@ -26,6 +27,7 @@ func (s *Service) createParts() {
 	s.Admission = newAdmission(s)
 	s.balancer = newBalancer(s)
 	s.assigner = newAssigner(s)
+	s.repairer = newRepairer(s)
 	s.CacheChecks = newCacheChecks(s)
 }
 
@@ -36,7 +38,7 @@ func newCacheChecks(s *Service) *cachecheck.Scheduler {
 			IsCheckFixed: s.cfg.IsCacheCheckIntervalFixed},
 		Cache:               s.cfg.Cache,
 		Sessions:            checkedSessions{s},
-		Repairs:             s.losses,
+		Repairs:             s.repairer,
 		FleetSize:           s.cfg.FleetSize,
 		MayBePolled:         s.cfg.Accounts.BuiltIn().IsReported,
 		OnApplicationsError: func() { s.cfg.Directory.CountFailure("applications") },
@@ -96,4 +98,18 @@ func newAssigner(s *Service) *assigner.Assigner {
 			return sessions
 		},
 	})
+}
+
+func newRepairer(s *Service) *cacherepair.Repairer {
+	opts := cacherepair.Options{
+		Sessions:          repairedSessions{s},
+		Fences:            s.cfg.Fences,
+		Declaration:       s.cfg.Accounts.Declaration,
+		MayReplaceBuiltIn: s.cfg.Accounts.BuiltIn().MayReplace,
+		Log:               s.cfg.Log,
+	}
+	if s.cfg.DatabaseMarks != nil && !s.cfg.IsPolling {
+		opts.LastRestore = s.cfg.DatabaseMarks.LastRestore
+	}
+	return cacherepair.New(opts)
 }

@@ -14,9 +14,7 @@ import (
 
 // pendingAccounts holds the accounts that each loop must visit.
 type pendingAccounts struct {
-	verdicts, fences, repairs, settings dirty.Set
-	// losses holds the accounts that have lost rows.
-	losses dirty.Set
+	verdicts, fences, settings dirty.Set
 }
 
 // observeEvent records a change in a session. The change may be based on state that a loop has already seen replaced.

@@ -23,6 +23,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacherepair"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
@@ -105,11 +106,9 @@ type DynamicAccounts interface {
 
 // FenceStore records which process caches each account. It is implemented by store.Store.
 type FenceStore interface {
+	cacherepair.Fences
+
 	AttachUnlessHeld(ctx context.Context, b store.AttachRequest) (store.AttachResult, error)
-	CompleteRepair(ctx context.Context, fence store.Fence, restore int64) error
-	MarkRowsLost(ctx context.Context, fence store.Fence) (bool, error)
-	MarkAllRowsLost(ctx context.Context) error
-	AccountsWithLostRows(ctx context.Context) (map[string]time.Time, error)
 	ReleaseFences(ctx context.Context, instance string, accounts []string) error
 	ChangedFences(ctx context.Context, changes store.Changes) (map[string]store.Fence, error)
 }
@@ -138,10 +137,9 @@ type Service struct {
 	pending   pendingAccounts
 	declarers declarerIndex
 
-	losses *lossRecorder
+	repairer *cacherepair.Repairer
 	// settingsConflicts is the result of the last checkReplicaSettings.
 	settingsConflicts atomic.Pointer[map[conflictKey]settingsConflict]
-	handovers         recentHandovers
 
 	mu               sync.Mutex
 	sessionsBySecret map[string]*session
@@ -179,7 +177,6 @@ func New(cfg Config) *Service {
 		sessionsByProcess:    map[string]*session{},
 		sessionsByInstanceID: map[string]*session{},
 	}
-	s.losses = newLossRecorder(s)
 	s.createParts()
 	s.ticker.tokenRevision = cfg.Authenticator.TokenRevision
 	s.updateHealth()

@@ -19,7 +19,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/wake"
-	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -95,34 +94,6 @@ func TestProblemReport_IsLimited(t *testing.T) {
 		{Account: "in\nvalid", Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED}}})
 	if len(sess.reportedProblems()) > 0 || sess.nextSessionFrame() != nil {
 		t.Error("a problem with an invalid account name was not ignored")
-	}
-}
-
-// The bridge reports a repaired account as complete, so no row group may be left to compare.
-func TestRepair_EndsOnlyAfterEveryRowGroupMatches(t *testing.T) {
-	s := newUnloadedService()
-	const applications = string(cats.Applications)
-	for name, c := range map[string]struct {
-		inSync map[string]bool
-		want   bool
-	}{
-		"all match":                     {map[string]bool{applications: true, "pod": true}, true},
-		"the agent's group differs":     {map[string]bool{applications: true, "pod": true, "service": false}, false},
-		"a stored group is not checked": {map[string]bool{applications: true}, false},
-		"applications are not checked":  {map[string]bool{"pod": true}, false},
-	} {
-		sess := newIdleSession(t, s, identity.Identity{})
-		for kind, matches := range c.inSync {
-			sess.setRowGroupInSync("a", &linkv1.Group{Type: kind}, matches)
-		}
-		r := &cacheRepair{confirmations: repairConfirmations, storedGroups: []*linkv1.Group{{Type: "pod"}}}
-		if sess.confirmRepair(time.Now(), "a", r) {
-			t.Errorf("%s: the repair ended before the stored row groups were read", name)
-		}
-		r.hasStoredGroups = true
-		if got := sess.confirmRepair(time.Now(), "a", r); got != c.want {
-			t.Errorf("%s: the repair ended: %t", name, got)
-		}
 	}
 }
 
