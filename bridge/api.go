@@ -136,7 +136,7 @@ func (a *adminPart) newServer() (*admin.Server, error) {
 			Handover:          a.migrations.handover,
 			Registry:          a.Registry,
 			RestoreKubeconfig: a.migrations.scanner.RestoreIfReferenced,
-			Resync:            a.Sessions.ResyncIfAttached,
+			Resync:            a.Sessions.Resyncs.ResyncIfAttached,
 			ResyncOnPeers:     a.Peers.Resync,
 			Log:               a.Log,
 		},

@@ -74,7 +74,7 @@ func newHandover(c *core.Core, inspector *inspect.Inspector) *handover.Service {
 		Store:      c.Store,
 		Registry:   c.Registry,
 		BuiltIn:    handover.BuiltIn{Inspector: inspector, Index: c.Registry.BuiltIn()},
-		Check:      c.Sessions.CheckHandover,
+		Check:      c.Sessions.HandoverChecks.Check,
 		BridgeName: c.Config.Name,
 		Directory:  c.Directory,
 		Rejections: c.RejectionTracker.List,

@@ -93,3 +93,11 @@ func keyToProto(k cats.Key) *linkv1.Key {
 func linkToProto(l cats.Link) *linkv1.Link {
 	return &linkv1.Link{From: keyToProto(l.From), To: keyToProto(l.To)}
 }
+
+// RowGroupName returns the name of a row group for logs and errors.
+func RowGroupName(g *linkv1.Group) string {
+	if g.GetRelType() == "" {
+		return g.GetType()
+	}
+	return g.GetType() + "→" + g.GetRelType()
+}

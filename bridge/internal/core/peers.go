@@ -50,7 +50,7 @@ func (c *Core) servePeers(ctx context.Context, listener net.Listener) error {
 			PermitWithoutStream: true}),
 	)
 	relays := peer.NewServer(c.Runner.Router, c.Directory, c.Sessions.KindStatus,
-		c.Sessions.ResyncIfAttached, c.Polls.Report, c.monitor.PeerReport)
+		c.Sessions.Resyncs.ResyncIfAttached, c.Polls.Report, c.monitor.PeerReport)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	c.migrations.RegisterPeer(server)
 	c.Sessions.RegisterPeer(server)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/cache"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/catslink"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -255,11 +256,13 @@ func (a *actionRunner) deletePolledRows(ctx context.Context, n link.Note) {
 	}, n.Group)
 	switch {
 	case err != nil && ctx.Err() == nil && !errors.Is(err, cache.ErrFenced):
-		a.session.log.Warn("failed to delete rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
+		a.session.log.Warn("failed to delete rows left by Clouddriver's polling", "account", n.Account,
+			"group", catslink.RowGroupName(n.Group),
 			"error", err.Error())
 	case deleted > 0:
 		a.session.service.CacheChecks.ObservePolledRows(n.Account, a.session.service.repairer.LastPollEnd(n.Account))
-		a.session.log.Info("deleted rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
+		a.session.log.Info("deleted rows left by Clouddriver's polling", "account", n.Account,
+			"group", catslink.RowGroupName(n.Group),
 			"rows", deleted)
 	}
 }

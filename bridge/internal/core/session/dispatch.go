@@ -74,9 +74,9 @@ func (sess *session) dispatchActions() {
 		case link.Note:
 			sess.applyEvent(act)
 		case link.RelistDone:
-			sess.continueResync(act.Response)
+			sess.resyncs.Continue(time.Now(), sess.stateMachine, act.Response)
 		case link.HandoverCheckDone:
-			sess.deliverHandoverResult(act.Result)
+			sess.handoverChecks.Deliver(act.Result)
 		case link.Unassigned:
 			if len(sess.assignFailures) < maxPendingEvents {
 				sess.assignFailures = append(sess.assignFailures, act.Assigned)
@@ -97,7 +97,7 @@ const maxPendingEvents = 1000
 // applyEvent updates the session's account state from a state machine event, and queues the event for the notifier if
 // needed. The caller holds the session lock.
 func (sess *session) applyEvent(n link.Note) {
-	sess.updateResync(n)
+	sess.resyncs.Observe(n)
 	sess.accounts.get(n.Account).repair.Observe(n)
 	sess.reportDifference(n)
 	sess.service.pending.observeEvent(n)

@@ -137,7 +137,8 @@ func TestCheckHandover_UsesStoredLabelsForManager(t *testing.T) {
 		assign := &linkv1.Assign{Account: account, Definition: []byte(`{}`)}
 		expired, cancel := context.WithCancel(t.Context()) // An admitted check ends at once.
 		cancel()
-		_, err := w.service.CheckHandover(expired, agent, &linkv1.HandoverCheck{Account: account, Assign: assign})
+		_, err := w.service.HandoverChecks.Check(expired, agent,
+			&linkv1.HandoverCheck{Account: account, Assign: assign})
 		return err
 	}
 

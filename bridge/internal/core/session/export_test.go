@@ -5,12 +5,6 @@ import (
 	"time"
 )
 
-// These errors of Resync are only displayed outside tests.
-var (
-	ErrResyncInProgress = errResyncInProgress
-	ErrResyncTimeout    = errResyncTimeout
-)
-
 // RefreshCapacity does not wait for the next balancing round.
 func (s *Service) RefreshCapacity(now time.Time) { s.Admission.Refresh(now, s.balancer.PeerReports()) }
 

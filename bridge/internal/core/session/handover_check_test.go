@@ -39,7 +39,7 @@ func (w *fixture) connectWaitingAgent(token identity.TokenSpec, capability link.
 func (w *fixture) startHandoverCheck(ctx context.Context, agent store.Agent, check *linkv1.HandoverCheck) <-chan error {
 	done := make(chan error, 1)
 	go func() {
-		_, err := w.service.CheckHandover(ctx, agent, check)
+		_, err := w.service.HandoverChecks.Check(ctx, agent, check)
 		done <- err
 	}()
 	return done

@@ -129,7 +129,7 @@ func TestLoss_IgnoresChurnRejectionsAndEvictions(t *testing.T) {
 	oversized["spec"] = map[string]any{"nodeName": strings.Repeat("x", 2<<20)}
 	agent.put(oversized)
 	for range 2 {
-		_, err := f.service.Resync(must.Context(t, waitTimeout), agent.account, "")
+		_, err := f.service.Resyncs.Resync(must.Context(t, waitTimeout), agent.account, "")
 		must.NoError(t, err)
 		f.sleepThroughChecks()
 	}

@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/internal/catslink"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -56,14 +57,18 @@ func (nt *notifier) handleEvent(n link.Note) {
 		sess.log.Info("agent is on standby for an account", "account", n.Account, "reason", n.Reason)
 	case link.NoteRejected:
 		sess.service.rejections.WithLabelValues(rejectedCacheItem).Inc()
-		sess.log.Warn("cache item cannot be stored", "account", n.Account, "group", rowGroupName(n.Group), "key", n.Key,
+		sess.log.Warn("cache item cannot be stored", "account", n.Account,
+			"group", catslink.RowGroupName(n.Group), "key", n.Key,
 			"reason", n.Reason)
 	case link.NoteDiffers:
-		sess.log.Info("cached rows differ from the cluster; resyncing", "account", n.Account, "group", rowGroupName(n.Group))
+		sess.log.Info("cached rows differ from the cluster; resyncing", "account", n.Account,
+			"group", catslink.RowGroupName(n.Group))
 	case link.NoteGaveUp:
-		sess.log.Error("cached rows still differ from the cluster after two resyncs", "account", n.Account, "group", rowGroupName(n.Group))
+		sess.log.Error("cached rows still differ from the cluster after two resyncs", "account", n.Account,
+			"group", catslink.RowGroupName(n.Group))
 	case link.NoteSwept:
-		sess.log.Info("deleted obsolete cache rows", "account", n.Account, "group", rowGroupName(n.Group), "rows",
+		sess.log.Info("deleted obsolete cache rows", "account", n.Account,
+			"group", catslink.RowGroupName(n.Group), "rows",
 			n.Key)
 	case link.NoteDiscarded:
 		if !sess.servesAccount(n.Account) {
@@ -132,11 +137,4 @@ func (sess *session) recordRejection(kind, account, reason string, logArgs ...an
 	sess.log.Warn("agent rejected",
 		append([]any{"what", kind, "agent", sess.AgentName(), "identity", sess.identity.ID(), "account", account,
 			"reason", reason}, logArgs...)...)
-}
-
-func rowGroupName(g *linkv1.Group) string {
-	if g.GetRelType() == "" {
-		return g.GetType()
-	}
-	return g.GetType() + "→" + g.GetRelType()
 }

@@ -3,10 +3,12 @@ package session
 import (
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cachecheck"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacherepair"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/resync"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/assigner"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/balancer"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/handovercheck"
 )
 
 // This file connects the sessions to the parts that depend on them. Each part has its own package and state, and sees a
@@ -18,6 +20,10 @@ type Parts struct {
 	Admission *admission.Controller
 	// CacheChecks looks for damage to the cache.
 	CacheChecks *cachecheck.Scheduler
+	// HandoverChecks asks agents how they would serve an account.
+	HandoverChecks *handovercheck.Checker
+	// Resyncs runs the resyncs that users request.
+	Resyncs resync.Runner
 	// UnsupportedAgents lists the agents that are too old to get a session.
 	UnsupportedAgents *agentversion.UnsupportedAgents
 }
@@ -29,6 +35,8 @@ func (s *Service) createParts() {
 	s.assigner = newAssigner(s)
 	s.repairer = newRepairer(s)
 	s.CacheChecks = newCacheChecks(s)
+	s.Resyncs = newResyncs(s)
+	s.HandoverChecks = newHandoverChecks(s)
 }
 
 func newCacheChecks(s *Service) *cachecheck.Scheduler {
@@ -112,4 +120,31 @@ func newRepairer(s *Service) *cacherepair.Repairer {
 		opts.LastRestore = s.cfg.DatabaseMarks.LastRestore
 	}
 	return cacherepair.New(opts)
+}
+
+func newResyncs(s *Service) resync.Runner {
+	return resync.Runner{CachingSession: func(account string) resync.Session {
+		if sess := s.holders.find(account); sess != nil {
+			return sess
+		}
+		return nil
+	}}
+}
+
+func newHandoverChecks(s *Service) *handovercheck.Checker {
+	return &handovercheck.Checker{
+		BridgeName:      s.cfg.BridgeName,
+		OtherBridges:    s.cfg.Directory.OtherBridges,
+		Peers:           s.cfg.Peers,
+		CheckAssignment: s.cfg.Accounts.CheckAssignment,
+		DynamicAccounts: s.cfg.DynamicAccounts,
+		FindSession: func(id string) handovercheck.Session {
+			for _, sess := range s.allSessions() {
+				if sess.id == id {
+					return sess
+				}
+			}
+			return nil
+		},
+	}
 }

@@ -16,7 +16,7 @@ const acceptedMetadataKey = "fairlead-accepted"
 // bridges.
 func (s *Service) RegisterPeer(server grpc.ServiceRegistrar) {
 	peerv1.RegisterStreamServiceServer(server, peerStreamServer{service: s})
-	peerv1.RegisterHandoverServiceServer(server, peerHandoverServer{service: s})
+	s.HandoverChecks.Register(server)
 }
 
 // peerStreamServer implements fairlead.peer.v1.StreamService, which accepts the streams that other bridges relay. It

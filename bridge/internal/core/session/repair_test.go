@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/cache"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/resync"
 	"github.com/fairlead/fairlead/bridge/internal/core/session"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
@@ -330,7 +331,7 @@ func testManualResync(t *testing.T, d *storetest.DB) {
 	if d.CountRows(t, "cats_v1_pod", "body LIKE '%mode%'") != 3 {
 		t.Error("checks looked at bodies although they should not")
 	}
-	report, err := w.service.Resync(t.Context(), "a", "pod")
+	report, err := w.service.Resyncs.Resync(t.Context(), "a", "pod")
 	groups := report.GetGroups()
 	if err != nil || len(groups) < 2 || !report.GetListed() {
 		t.Fatal(report, err)
@@ -344,23 +345,24 @@ func testManualResync(t *testing.T, d *storetest.DB) {
 	if m.cacheDiff() != "" || d.CountRows(t, "cats_v1_pod", "body LIKE '%mode%'") != 0 {
 		t.Error("the resync has ended and bodies differ")
 	}
-	if all, err := w.service.Resync(t.Context(), "a", ""); err != nil || len(all.GetGroups()) <= len(groups) {
+	if all, err := w.service.Resyncs.Resync(t.Context(), "a", ""); err != nil || len(all.GetGroups()) <= len(groups) {
 		t.Errorf("of all kinds: %v, %v", all, err)
 	}
 	for _, c := range []struct {
 		account, kind string
 		want          error
-	}{{"a", "nothing", session.ErrKindNotCached}, {"b", "", session.ErrNotAttached}} {
-		if _, err := w.service.Resync(t.Context(), c.account, c.kind); !errors.Is(err, c.want) {
+	}{{"a", "nothing", resync.ErrKindNotCached}, {"b", "", resync.ErrNotAttached}} {
+		if _, err := w.service.Resyncs.Resync(t.Context(), c.account, c.kind); !errors.Is(err, c.want) {
 			t.Errorf("%s %s: %v", c.account, c.kind, err)
 		}
 	}
 	for _, kind := range []string{"Pod", "pods", "po"} {
-		if r, err := w.service.Resync(t.Context(), "a", kind); err != nil || len(r.GetGroups()) != len(groups) {
+		if r, err := w.service.Resyncs.Resync(t.Context(), "a", kind); err != nil || len(r.GetGroups()) != len(groups) {
 			t.Errorf("kind %s: %v, %v", kind, r, err)
 		}
 	}
-	if _, err := w.service.Resync(t.Context(), "a", "nothing"); !strings.Contains(fmt.Sprint(err), `"nothing"`) ||
+	if _, err := w.service.Resyncs.Resync(t.Context(), "a",
+		"nothing"); !strings.Contains(fmt.Sprint(err), `"nothing"`) ||
 		!strings.Contains(fmt.Sprint(err), "pod, ") {
 		t.Errorf("the error does not name the kind and the cached kinds: %v", err)
 	}
@@ -369,7 +371,7 @@ func testManualResync(t *testing.T, d *storetest.DB) {
 	ctx, expire := must.WithManualDeadline(t.Context())
 	done := make(chan error, 1)
 	go func() {
-		_, err := w.service.Resync(ctx, "a", "pod")
+		_, err := w.service.Resyncs.Resync(ctx, "a", "pod")
 		done <- err
 	}()
 	w.sleepThroughChecks()
@@ -382,7 +384,7 @@ func testManualResync(t *testing.T, d *storetest.DB) {
 		t.Errorf("without a watch: %v", err)
 	}
 	m.markLive("pod")
-	if _, err := w.service.Resync(t.Context(), "a", "pod"); err != nil {
+	if _, err := w.service.Resyncs.Resync(t.Context(), "a", "pod"); err != nil {
 		t.Error(err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/cache"
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/resync"
 	"github.com/fairlead/fairlead/bridge/internal/core/session"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -37,7 +38,7 @@ func (w *fixture) startResync(account string) *runningResync {
 
 	go func() {
 		var err error
-		r.report, err = w.service.ResyncIfAttached(ctx, account, "")
+		r.report, err = w.service.Resyncs.ResyncIfAttached(ctx, account, "")
 		r.done <- err
 	}()
 	r.relist = r.awaitFrame("the relist", func(f *linkv1.SessionDown) bool { return f.GetRelist() != nil }).GetRelist()
@@ -64,25 +65,25 @@ func TestResync_FailsIfInterrupted(t *testing.T) {
 
 	r := w.startResync("disconnected")
 	r.disconnect()
-	if err := r.wait(); !errors.Is(err, session.ErrDetached) {
+	if err := r.wait(); !errors.Is(err, resync.ErrDetached) {
 		t.Errorf("after a disconnect: %v", err)
 	}
 
 	r = w.startResync("withdrawn")
 	r.mustSend(declarationFrame())
-	if err := r.wait(); !errors.Is(err, session.ErrDetached) {
+	if err := r.wait(); !errors.Is(err, resync.ErrDetached) {
 		t.Errorf("after a withdrawal: %v", err)
 	}
 
 	r = w.startResync("slow")
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := w.service.ResyncIfAttached(canceled, "slow", ""); !errors.Is(err, session.ErrResyncInProgress) {
+	if _, err := w.service.Resyncs.ResyncIfAttached(canceled, "slow", ""); !errors.Is(err, resync.ErrInProgress) {
 		t.Errorf("a second resync: %v", err)
 	}
 	r.sendRelisted(&linkv1.Relisted{Id: r.relist.GetId() + 1, IncompleteTypes: []string{"pod"}})
 	r.expire()
-	if err := r.wait(); !errors.Is(err, session.ErrResyncTimeout) {
+	if err := r.wait(); !errors.Is(err, resync.ErrTimeout) {
 		t.Errorf("after a response to another request: %v", err)
 	}
 }
@@ -95,7 +96,7 @@ func TestResync_RequiresAttachedAccount(t *testing.T) {
 	storage.awaitFailures(t, "AttachUnlessHeld", "attaching", 1)
 
 	for _, account := range []string{"attaching", "unknown"} {
-		if report, err := w.service.ResyncIfAttached(t.Context(), account, ""); report != nil || err != nil {
+		if report, err := w.service.Resyncs.ResyncIfAttached(t.Context(), account, ""); report != nil || err != nil {
 			t.Errorf("%s: got %v and %v, want neither", account, report, err)
 		}
 		if synced, pending := w.service.KindStatus(account); len(synced)+len(pending) > 0 {

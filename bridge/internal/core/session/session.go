@@ -14,8 +14,10 @@ import (
 
 	"google.golang.org/grpc/peer"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/cache/resync"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/handovercheck"
 	"github.com/fairlead/fairlead/internal/catslink"
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -93,14 +95,9 @@ type session struct {
 	// built-in provider, so that agents may not serve it.
 	declaredAccounts map[string]bool
 	// isDeclaring is true until the registry has processed the latest declarations.
-	isDeclaring bool
-	// resyncs holds the running resyncs that Service.Resync has started, by account.
-	resyncs map[string]*resyncRequest
-	// lastRelistID is the ID of the last linkv1.Relist frame.
-	lastRelistID uint64
-	// handoverResults has a channel for each handover check that a caller is waiting for, by ID.
-	handoverResults     map[uint64]chan *linkv1.HandoverCheckResult
-	lastHandoverCheckID uint64
+	isDeclaring    bool
+	resyncs        resync.Tracker
+	handoverChecks handovercheck.Pending
 	// lastMetricsAt is when the agent's metrics were last accepted. metricsDropLogged is set once dropped metrics have
 	// been logged. Only handleSessionFrame uses these fields.
 	lastMetricsAt     time.Time
@@ -129,8 +126,6 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		accounts:           accountStates{},
 		pendingClusterInfo: map[string]*linkv1.Facts{},
 		unsavedClusterInfo: map[string]bool{},
-		resyncs:            map[string]*resyncRequest{},
-		handoverResults:    map[uint64]chan *linkv1.HandoverCheckResult{},
 	}
 	sess.sessionWriter = newFrameWriter(sess, sess.nextSessionFrame, sess.sendSessionFrame)
 	sess.actionRunner = newActionRunner(sess)
@@ -339,3 +334,6 @@ func (sess *session) isActive() bool {
 	defer sess.mu.Unlock()
 	return sess.agent != nil && !sess.draining
 }
+
+// PendingHandoverChecks implements handovercheck.Session.
+func (sess *session) PendingHandoverChecks() *handovercheck.Pending { return &sess.handoverChecks }

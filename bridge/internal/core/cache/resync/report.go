@@ -1,4 +1,4 @@
-package session
+package resync
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ const (
 	maxResyncFailureTextBytes = 1024
 )
 
-// report returns the result of a finished resync. The caller holds the session lock.
-func (r *resyncRequest) report() *adminv1.ResyncAccountResponse {
+// report returns the result of a finished resync.
+func (r *request) report() *adminv1.ResyncAccountResponse {
 	report := &adminv1.ResyncAccountResponse{Listed: r.relisted != nil, Groups: r.results}
 	slices.SortFunc(report.Groups, func(a, b *adminv1.ResyncedGroup) int {
 		return cmp.Or(cmp.Compare(a.GetKind(), b.GetKind()), cmp.Compare(a.GetLinkedKind(), b.GetLinkedKind()))

@@ -1,4 +1,4 @@
-package session
+package handovercheck
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -15,30 +16,35 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// peerHandoverServer implements fairlead.peer.v1.HandoverService. It never forwards a check to a third bridge.
-type peerHandoverServer struct {
+// peerServer implements fairlead.peer.v1.HandoverService. It never forwards a check to a third bridge.
+type peerServer struct {
 	peerv1.UnimplementedHandoverServiceServer
 
-	service *Service
+	checker *Checker
+}
+
+// Register registers the service that accepts checks from other bridges. The server must admit only bridges.
+func (c *Checker) Register(server grpc.ServiceRegistrar) {
+	peerv1.RegisterHandoverServiceServer(server, peerServer{checker: c})
 }
 
 // CheckHandover implements peerv1.HandoverServiceServer.
-func (p peerHandoverServer) CheckHandover(ctx context.Context,
+func (p peerServer) CheckHandover(ctx context.Context,
 	request *peerv1.CheckHandoverRequest) (*peerv1.CheckHandoverResponse, error) {
 	if request.GetCheck() == nil {
 		return nil, status.Error(codes.FailedPrecondition, "the request has no check")
 	}
-	result, err := p.service.checkHandoverLocally(ctx, request.GetSession(), request.GetCheck())
+	result, err := p.checker.checkLocally(ctx, request.GetSession(), request.GetCheck())
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return &peerv1.CheckHandoverResponse{Result: result}, nil
 }
 
-// checkHandoverOnPeer forwards a check to the bridge that has the agent's session.
-func (s *Service) checkHandoverOnPeer(ctx context.Context, agent store.Agent,
+// checkOnPeer forwards a check to the bridge that has the agent's session.
+func (c *Checker) checkOnPeer(ctx context.Context, agent store.Agent,
 	check *linkv1.HandoverCheck) (*linkv1.HandoverCheckResult, error) {
-	bridges := s.cfg.Directory.OtherBridges()
+	bridges := c.OtherBridges()
 	i := slices.IndexFunc(bridges, func(b store.Bridge) bool { return b.Name == agent.BridgeName })
 	if i < 0 {
 		return nil, fmt.Errorf("bridge %s is not running; retry after the agent has reconnected", agent.BridgeName)
@@ -48,7 +54,7 @@ func (s *Service) checkHandoverOnPeer(ctx context.Context, agent store.Agent,
 		return nil, fmt.Errorf("bridge %s has no peer address; set its peers.address or peers.advertise", bridge.Name)
 	}
 
-	connection, release, err := s.cfg.Peers.Connect(bridge)
+	connection, release, err := c.Peers.Connect(bridge)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to bridge %s: %w", bridge.Name, err)
 	}
