@@ -108,9 +108,9 @@ func (m *Monitor) certificates() (list []doctor.Certificate) {
 // reports returns the findings that components produce themselves. The result is never nil.
 func (m *Monitor) reports() []problem.Finding {
 	reports := append([]problem.Finding{},
-		slices.Concat(m.opts.Peers.Problems(), m.opts.Plugin().Problems(), m.opts.Sessions.Problems(),
+		slices.Concat(m.opts.Peers.Problems(), m.opts.Plugin().Problems(), m.opts.Sessions.Problems.Findings(),
 			m.opts.Sessions.CacheChecks.Findings(), m.opts.Sessions.Admission.Findings(),
-			m.opts.Sessions.SettingsFindings(time.Now()), m.tableNamespaceConflicts())...)
+			m.opts.Sessions.Settings.Findings(time.Now()), m.tableNamespaceConflicts())...)
 	add := func(check string, level problem.Level, code reasoncode.Code, text, fix string) {
 		reports = append(reports, problem.Finding{Check: check, Level: level, Code: code, Text: text, Fix: fix})
 	}

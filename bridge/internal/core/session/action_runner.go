@@ -228,7 +228,7 @@ func (a *actionRunner) registerAccounts(ctx context.Context, act link.Declare) {
 		sess.stateMachine.DeclareDone(now, verdicts, err)
 	})
 	for _, account := range act.Accounts {
-		sess.service.pending.settings.Add(account.GetName())
+		sess.service.Settings.MarkChanged(account.GetName())
 	}
 }
 

@@ -46,7 +46,7 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-fences.C:
 			s.checkFences(ctx)
 			s.retryManagerRejections()
-			s.checkReplicaSettings(time.Now())
+			s.Settings.Check(time.Now())
 		}
 	}
 }
@@ -144,7 +144,7 @@ func (s *Service) reevaluateStaleSessions() {
 	}
 	changed := s.cfg.Accounts.TakeChangedNames()
 	s.pending.verdicts.Add(changed...)
-	s.pending.settings.Add(changed...)
+	s.Settings.MarkChanged(changed...)
 	s.reconsiderPending(func(d declarer) bool { return d.session.hasStaleVerdict(d.declaration) })
 }
 

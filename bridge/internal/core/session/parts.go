@@ -5,6 +5,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacherepair"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/resync"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentproblems"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/assigner"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/balancer"
@@ -22,6 +23,10 @@ type Parts struct {
 	CacheChecks *cachecheck.Scheduler
 	// HandoverChecks asks agents how they would serve an account.
 	HandoverChecks *handovercheck.Checker
+	// Problems holds the problems that agents report.
+	Problems *agentproblems.Reports
+	// Settings finds replicas with different settings.
+	Settings *agentproblems.Settings
 	// Resyncs runs the resyncs that users request.
 	Resyncs resync.Runner
 	// UnsupportedAgents lists the agents that are too old to get a session.
@@ -35,6 +40,9 @@ func (s *Service) createParts() {
 	s.assigner = newAssigner(s)
 	s.repairer = newRepairer(s)
 	s.CacheChecks = newCacheChecks(s)
+	s.Problems = &agentproblems.Reports{Accounts: s.cfg.Accounts, Directory: s.cfg.Directory,
+		RejectionTracker: s.cfg.RejectionTracker}
+	s.Settings = newSettings(s)
 	s.Resyncs = newResyncs(s)
 	s.HandoverChecks = newHandoverChecks(s)
 }
@@ -145,6 +153,19 @@ func newHandoverChecks(s *Service) *handovercheck.Checker {
 				}
 			}
 			return nil
+		},
+	}
+}
+
+func newSettings(s *Service) *agentproblems.Settings {
+	return &agentproblems.Settings{
+		Accounts:  s.cfg.Accounts,
+		Directory: s.cfg.Directory,
+		Declarations: func(account string) (list []agentproblems.Declaration) {
+			for _, d := range s.declarers.find(account) {
+				list = append(list, agentproblems.Declaration{Replica: d.session, Account: d.declaration})
+			}
+			return list
 		},
 	}
 }

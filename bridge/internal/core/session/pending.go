@@ -14,7 +14,7 @@ import (
 
 // pendingAccounts holds the accounts that each loop must visit.
 type pendingAccounts struct {
-	verdicts, fences, settings dirty.Set
+	verdicts, fences dirty.Set
 }
 
 // observeEvent records a change in a session. The change may be based on state that a loop has already seen replaced.

@@ -40,7 +40,7 @@ func TestProblemReport_CoversOnlyAuthorizedAccounts(t *testing.T) {
 	if got := response.GetServedElsewhere().GetAccounts(); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if got := w.service.Problems(); len(got) != 1 || got[0].Fix == "" ||
+	if got := w.service.Problems.Findings(); len(got) != 1 || got[0].Fix == "" ||
 		got[0].Text != "account prod-1: cause (also affected: account prod-2)" {
 		t.Errorf("got %v", got)
 	}
@@ -49,7 +49,7 @@ func TestProblemReport_CoversOnlyAuthorizedAccounts(t *testing.T) {
 		return len(rows) == 2 && rows[0].LoadFailure != ""
 	})
 	a.disconnect()
-	w.waitFor("the problems are cleared", func() bool { return len(tracker.List())+len(w.service.Problems()) == 0 })
+	w.waitFor("the problems are cleared", func() bool { return len(tracker.List())+len(w.service.Problems.Findings()) == 0 })
 }
 
 func TestProblemReport_ShowsWhichRejectedAccountsNeedAgent(t *testing.T) {

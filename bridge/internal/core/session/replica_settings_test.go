@@ -23,7 +23,7 @@ func (w *fixture) connectWithNamespaces(instance string, namespaces ...string) *
 }
 
 func (w *fixture) settingsFindingsInAMinute() []problem.Finding {
-	return w.service.SettingsFindings(time.Now().Add(time.Minute))
+	return w.service.Settings.Findings(time.Now().Add(time.Minute))
 }
 
 func TestReplicaSettings_ReportsConflictUntilOtherAgentLeaves(t *testing.T) {
@@ -49,7 +49,7 @@ func TestReplicaSettings_ReportsConflictUntilOtherAgentLeaves(t *testing.T) {
 	if got := here.settingsFindingsInAMinute(); !strings.HasPrefix(got[0].Text, want) {
 		t.Errorf("got %v, want %q", got, want)
 	}
-	if got := here.service.SettingsFindings(time.Now()); got != nil {
+	if got := here.service.Settings.Findings(time.Now()); got != nil {
 		t.Errorf("a rolling update would be reported: %v", got)
 	}
 

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -138,8 +137,6 @@ type Service struct {
 	declarers declarerIndex
 
 	repairer *cacherepair.Repairer
-	// settingsConflicts is the result of the last checkReplicaSettings.
-	settingsConflicts atomic.Pointer[map[conflictKey]settingsConflict]
 
 	mu               sync.Mutex
 	sessionsBySecret map[string]*session

@@ -107,9 +107,7 @@ type session struct {
 	// markReceived is set once the agent's database mark was read. sentMark is the last mark that the agent was sent.
 	markReceived bool
 	sentMark     []byte
-	// problems holds the agent's last report, without the accounts that are not loaded. pendingReportResponse is the
-	// response to that report until it is sent.
-	problems              []*linkv1.Problem
+	// pendingReportResponse is the response to the agent's last problem report, until it is sent.
 	pendingReportResponse *linkv1.SessionDown
 }
 
@@ -200,6 +198,7 @@ func (sess *session) finish() error {
 // and is not affected.
 func (sess *session) cleanUp() {
 	sess.service.cfg.Router.CloseStream(sess.id)
+	sess.service.Problems.Forget(sess)
 	if d := sess.service.cfg.DynamicAccounts; d != nil {
 		d.OnSessionClosed(sess.id)
 	}
@@ -337,3 +336,17 @@ func (sess *session) isActive() bool {
 
 // PendingHandoverChecks implements handovercheck.Session.
 func (sess *session) PendingHandoverChecks() *handovercheck.Pending { return &sess.handoverChecks }
+
+// HasDeclared reports whether the session serves an account, and the registry has processed its latest declaration.
+func (sess *session) HasDeclared(account string) bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.accounts.get(account).isAccepted && !sess.isDeclaring
+}
+
+// AcceptedAccounts returns the sorted accounts that the session serves.
+func (sess *session) AcceptedAccounts() []string {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.accounts.listAccepted()
+}

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -46,19 +45,6 @@ func newIdleSession(t *testing.T, s *Service, id identity.Identity) *session {
 	return sess
 }
 
-func TestUnloadedRegistry_IsNotEmpty(t *testing.T) {
-	s := newUnloadedService()
-	if !s.needsAgent("a") || !s.mayBeServed("a") {
-		t.Errorf("needsAgent is %t and mayBeServed is %t, want both", s.needsAgent("a"), s.mayBeServed("a"))
-	}
-
-	team := identity.Identity{Role: identity.RoleTeamManager, Patterns: []string{"a"}}
-	verdicts, err := newActionRunner(newIdleSession(t, s, team)).removeAccounts(t.Context(), []string{"a"})
-	if len(verdicts) > 0 || err == nil {
-		t.Errorf("a team's removal got %v and %v, want only an error", verdicts, err)
-	}
-}
-
 func TestSession_LimitsQueuedEvents(t *testing.T) {
 	sess := newIdleSession(t, newUnloadedService(), identity.Identity{})
 	for range maxPendingEvents + 1 {
@@ -78,22 +64,6 @@ func TestSession_SurvivesUnexpectedFrames(t *testing.T) {
 	}
 	if _, err := decompressFrame("", nil, 1); err == nil {
 		t.Error("a compressed frame was accepted on a stream without compression")
-	}
-}
-
-func TestProblemReport_IsLimited(t *testing.T) {
-	sess := newIdleSession(t, newUnloadedService(), identity.Identity{Patterns: []string{"*"}})
-	long := &linkv1.Problem{Message: strings.Repeat("x", 2*link.MaxProblemLength)}
-	sess.receiveProblemReport(&linkv1.ProblemReport{
-		Problems: slices.Repeat([]*linkv1.Problem{long}, link.MaxReportedProblems+1)})
-	if got := sess.reportedProblems(); len(got) != link.MaxReportedProblems || got[0].GetMessage() == long.Message {
-		t.Errorf("%d problems were kept, or a message was not truncated", len(got))
-	}
-
-	sess.receiveProblemReport(&linkv1.ProblemReport{Problems: []*linkv1.Problem{{Account: "in\nvalid"},
-		{Account: "in\nvalid", Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED}}})
-	if len(sess.reportedProblems()) > 0 || sess.nextSessionFrame() != nil {
-		t.Error("a problem with an invalid account name was not ignored")
 	}
 }
 
@@ -192,5 +162,14 @@ func TestSession_KeepsNoMetricsAfterItEnds(t *testing.T) {
 	sess.storeAgentMetrics(nil)
 	if n := metrics.AgentCount(); n != 0 {
 		t.Errorf("the metrics of %d agents are stored", n)
+	}
+}
+
+func TestRemoveAccounts_FailsForTeamWhileRegistryIsUnloaded(t *testing.T) {
+	team := identity.Identity{Role: identity.RoleTeamManager, Patterns: []string{"a"}}
+	sess := newIdleSession(t, newUnloadedService(), team)
+	verdicts, err := newActionRunner(sess).removeAccounts(t.Context(), []string{"a"})
+	if len(verdicts) > 0 || err == nil {
+		t.Errorf("a team's removal got %v and %v, want only an error", verdicts, err)
 	}
 }

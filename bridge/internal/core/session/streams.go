@@ -54,6 +54,19 @@ func (sess *session) handleSessionFrame(frame *linkv1.SessionUp) {
 	})
 }
 
+// receiveProblemReport passes on an agent's problems, and queues the response.
+func (sess *session) receiveProblemReport(report *linkv1.ProblemReport) {
+	response := sess.service.Problems.Receive(sess, report)
+	if response == nil {
+		return
+	}
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	sess.pendingReportResponse = &linkv1.SessionDown{
+		Frame: &linkv1.SessionDown_ServedElsewhere{ServedElsewhere: response}}
+	sess.sessionWriter.Notify()
+}
+
 // minBatchedHeartbeatInterval is the shortest heartbeat interval at which the replies to heartbeats are batched.
 // Batching delays a reply by up to one second, which is too long for shorter intervals.
 const minBatchedHeartbeatInterval = 5 * time.Second

@@ -1,4 +1,4 @@
-package session
+package agentproblems
 
 import (
 	"maps"
@@ -18,14 +18,14 @@ const (
 	maxAgentNameLength = 100
 )
 
-// Problems returns one warning for each type of problem that the agents on this bridge report. The texts name agents
-// and accounts, and can quote an agent's configuration. Accounts that are not loaded are in Config.RejectionTracker.
-func (s *Service) Problems() (list []problem.Finding) {
+// Findings returns one warning for each type of problem that the agents on this bridge report. The texts name agents
+// and accounts, and can quote an agent's configuration. Accounts that are not loaded are in the RejectionTracker.
+func (r *Reports) Findings() (list []problem.Finding) {
 	byType := map[linkv1.Problem_Type]map[string]*linkv1.Problem{}
 	accounts := map[linkv1.Problem_Type][]string{}
-	for _, sess := range s.allSessions() {
+	for sess, problems := range r.snapshot() {
 		isAgentListed := map[linkv1.Problem_Type]bool{}
-		for _, p := range sess.reportedProblems() {
+		for _, p := range problems {
 			subject := "account " + p.GetAccount()
 			if p.GetAccount() == "" {
 				subject = "agent " + truncate.Text(sess.AgentName(), maxAgentNameLength)
@@ -39,8 +39,7 @@ func (s *Service) Problems() (list []problem.Finding) {
 				accounts[p.GetType()] = append(accounts[p.GetType()], p.GetAccount())
 			} else if !isAgentListed[p.GetType()] {
 				isAgentListed[p.GetType()] = true
-				summary, _ := sess.summary()
-				accounts[p.GetType()] = append(accounts[p.GetType()], summary.Accounts...)
+				accounts[p.GetType()] = append(accounts[p.GetType()], sess.AcceptedAccounts()...)
 			}
 		}
 	}
@@ -62,12 +61,6 @@ func (s *Service) Problems() (list []problem.Finding) {
 		list = append(list, f)
 	}
 	return list
-}
-
-func (sess *session) reportedProblems() []*linkv1.Problem {
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	return sess.problems
 }
 
 // describeProblem returns the constant fields of a problem's finding, or the zero value for a type without one.
