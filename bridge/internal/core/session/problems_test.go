@@ -49,7 +49,9 @@ func TestProblemReport_CoversOnlyAuthorizedAccounts(t *testing.T) {
 		return len(rows) == 2 && rows[0].LoadFailure != ""
 	})
 	a.disconnect()
-	w.waitFor("the problems are cleared", func() bool { return len(tracker.List())+len(w.service.Problems.Findings()) == 0 })
+	w.waitFor("the problems are cleared", func() bool {
+		return len(tracker.List())+len(w.service.Problems.Findings()) == 0
+	})
 }
 
 func TestProblemReport_ShowsWhichRejectedAccountsNeedAgent(t *testing.T) {

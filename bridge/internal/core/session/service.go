@@ -4,113 +4,26 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/hex"
 	"errors"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/status"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacherepair"
-	"github.com/fairlead/fairlead/bridge/internal/core/identity"
-	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/assigner"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/balancer"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
-	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/wake"
 	_ "github.com/fairlead/fairlead/proto/compress" // agents compress their inventory
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
-
-// Config holds the dependencies and settings of a Service.
-type Config struct {
-	// BridgeName is the name of this bridge process.
-	BridgeName string
-	// Authenticator authenticates and enrolls agents.
-	Authenticator *identity.AgentAuthenticator
-	// InStreamAuthCertificate returns the certificate with which the bridge authenticates inside the stream when a
-	// proxy terminates TLS. If it is nil, in-stream authentication is disabled.
-	InStreamAuthCertificate func() (*tls.Certificate, error)
-	Accounts                *accounts.Registry
-	// Directory tracks the agents that are connected to this and other bridges.
-	Directory *directory.Directory
-	// Peers connects to other bridges, to relay the streams of their sessions.
-	Peers PeerConnector
-	// IsPolling is true in polling mode, in which Cache stores nothing.
-	IsPolling bool
-	Fences    FenceStore
-	Cache     Cache
-	Router    *operations.Router
-	// DatabaseMarks detects a restored database. It may be nil.
-	DatabaseMarks DatabaseMarks
-	// DynamicAccounts assigns dynamic accounts to agents. It may be nil.
-	DynamicAccounts DynamicAccounts
-	// RejectionTracker records the accounts that agents declared and the bridge rejected. It may be nil.
-	RejectionTracker *rejected.Tracker
-	// CacheCheckInterval is the setting cache.checkInterval, and defaults to 5 minutes. IsCacheCheckIntervalFixed is
-	// true if a user has set it. CacheTickInterval is how often due cache checks run, and defaults to 10 seconds.
-	CacheCheckInterval        time.Duration
-	IsCacheCheckIntervalFixed bool
-	CacheTickInterval         time.Duration
-	// FleetSize returns the number of accounts on all bridges. The default is Accounts.Len.
-	FleetSize func() int
-	// ReconnectGracePeriod is how long an account stays reserved for the agent that cached it, after that agent
-	// disconnects. The default is 6 seconds, which is longer than an agent's reconnect delay.
-	//
-	// TakeoverDelay is how long an agent process must be connected before it may take over accounts from other
-	// processes. The default is 10 seconds.
-	ReconnectGracePeriod, TakeoverDelay time.Duration
-	// MaxBodyBytes is the size limit for a resource that an agent sends. The default is 1 MiB.
-	MaxBodyBytes int
-	// MaxSessions and MaxSessionsPerIdentity limit the open sessions. Zero means no limit.
-	MaxSessions, MaxSessionsPerIdentity int
-	// SessionRate limits the rate of new sessions. If it is nil, limits.SessionRate applies.
-	SessionRate *rate.Limiter
-	// MemoryLimitBytes is the memory limit of the container, which also limits the sessions. Zero means no limit.
-	MemoryLimitBytes int64
-	// HeartbeatInterval and MaxSessionAge apply to every session. Zero selects the default of link.BridgeConfig.
-	HeartbeatInterval, MaxSessionAge time.Duration
-	// AgentMetrics stores the metrics that agents send every MetricsInterval. A zero interval disables agent metrics.
-	AgentMetrics    *agentmetrics.Store
-	MetricsInterval time.Duration
-	Metrics         prometheus.Registerer
-	Log             *slog.Logger
-}
-
-// DynamicAccounts assigns dynamic accounts to agents, and is implemented by dynamic.Service. A session notifies it when
-// the agent declares accounts, when the agent cannot serve an assigned account, when the registry rejects an account,
-// and when the session ends. Those four methods must not block. The methods of the embedded interface may block.
-type DynamicAccounts interface {
-	accounts.DynamicAccounts
-	OnAccountsDeclared(session dynamic.Session, accounts []*linkv1.Account)
-	OnAssignmentFailed(session string, result *linkv1.Assigned)
-	OnAccountRejected(session, account, reason string)
-	OnSessionClosed(session string)
-}
-
-// FenceStore records which process caches each account. It is implemented by store.Store.
-type FenceStore interface {
-	cacherepair.Fences
-
-	AttachUnlessHeld(ctx context.Context, b store.AttachRequest) (store.AttachResult, error)
-	ReleaseFences(ctx context.Context, instance string, accounts []string) error
-	ChangedFences(ctx context.Context, changes store.Changes) (map[string]store.Fence, error)
-}
 
 // Service implements fairlead.agent.v1.AgentService.
 type Service struct {
@@ -179,39 +92,6 @@ func New(cfg Config) *Service {
 	s.updateHealth()
 	cfg.Accounts.SetRemovalListener(s.RemoveAccount)
 	return s
-}
-
-// Summary describes a session for display.
-type Summary struct {
-	SessionID, RemoteAddr string
-	Agent                 *linkv1.Agent
-	StartedAt             time.Time
-	Accounts              []string
-}
-
-// Sessions returns the sessions that have received a Hello, oldest first.
-func (s *Service) Sessions() []Summary {
-	var list []Summary
-	for _, sess := range s.allSessions() {
-		if i, ok := sess.summary(); ok {
-			list = append(list, i)
-		}
-	}
-	slices.SortFunc(list, func(a, b Summary) int { return a.StartedAt.Compare(b.StartedAt) })
-	return list
-}
-
-// KindStatus returns the cache status of an account on this bridge. synced lists the types whose rows and links match
-// the cluster. pending lists the types that differ or have not been compared.
-func (s *Service) KindStatus(account string) (synced, pending []string) {
-	sess := s.holders.find(account)
-	if sess == nil {
-		return nil, nil
-	}
-	synced, pending = sess.typesBySyncState(account)
-	// Omit the types that cache.policies excludes. If the policy was changed to exclude a type, the session still has
-	// the type's last status, because the agent no longer reports it.
-	return s.cfg.Cache.FilterCachedTypes(account, synced), s.cfg.Cache.FilterCachedTypes(account, pending)
 }
 
 // Drain asks every agent that has a session or a relayed stream on this bridge to reconnect. It waits until they have
@@ -307,6 +187,12 @@ func (s *Service) Operations(stream agentv1.AgentService_OperationsServer) error
 func (s *Service) rejectStream(ctx context.Context, err error) error {
 	s.recordRejection(rejectedStream, remoteAddr(ctx), err)
 	return err
+}
+
+func (s *Service) allSessions() []*session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.sessionsBySecret))
 }
 
 // registerProcess indexes a session by its agent process, and returns the previous session of that process, if any.

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	mathrand "math/rand/v2"
 	"regexp"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -270,39 +269,6 @@ func (sess *session) AgentName() string {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	return sess.agent.GetName()
-}
-
-func (sess *session) typesBySyncState(account string) (synced, pending []string) {
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	complete := map[string]bool{}
-	for group, inSync := range sess.accounts.get(account).rowGroups {
-		t := string(group.Value().Type)
-		before, known := complete[t]
-		complete[t] = inSync && (before || !known)
-	}
-	for t, all := range complete {
-		if all {
-			synced = append(synced, t)
-		} else {
-			pending = append(pending, t)
-		}
-	}
-	slices.Sort(synced)
-	slices.Sort(pending)
-	return synced, pending
-}
-
-func (sess *session) summary() (Summary, bool) {
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	// Omit an agent that is too old. It is about to be disconnected, and UnsupportedAgents lists it instead.
-	if sess.agent == nil || link.Capability(sess.agent.GetCapability()) < link.Oldest {
-		return Summary{}, false
-	}
-	i := Summary{SessionID: sess.id, RemoteAddr: sess.remoteAddr, Agent: sess.agent, StartedAt: sess.startedAt}
-	i.Accounts = sess.accounts.listAccepted()
-	return i, true
 }
 
 func remoteAddr(ctx context.Context) string {

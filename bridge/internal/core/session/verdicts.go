@@ -1,55 +1,12 @@
 package session
 
 import (
-	"context"
-	"maps"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/store"
-	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file maintains attached accounts. It reacts to registry changes and verifies fences.
-
-// registryDebounceDelay is how long Run waits after the account registry changes, so that it handles a burst of changes
-// together.
-const registryDebounceDelay = 100 * time.Millisecond
-
-// Run maintains the accounts of all sessions until ctx is canceled.
-func (s *Service) Run(ctx context.Context) error {
-	s.cfg.Directory.Watch(&s.pending.fences)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { s.assigner.Run(ctx) })
-	wg.Go(func() { s.balancer.Run(ctx) })
-	wg.Go(func() { s.repairer.Run(ctx) })
-	if !s.cfg.IsPolling {
-		wg.Go(func() { s.CacheChecks.Run(ctx) })
-	}
-
-	fences := time.NewTicker(min(s.cfg.CacheCheckInterval, fenceCheckInterval))
-	defer fences.Stop()
-	for {
-		changed := s.cfg.Accounts.Changed()
-		s.reevaluateStaleSessions()
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-			// Batch registry changes. The registry changes constantly while thousands of agents connect.
-			if backoff.Sleep(ctx, registryDebounceDelay) != nil {
-				return nil
-			}
-		case <-fences.C:
-			s.checkFences(ctx)
-			s.retryManagerRejections()
-			s.Settings.Check(time.Now())
-		}
-	}
-}
+// This file evaluates the sessions' accounts again after the registry has changed.
 
 // RemoveAccount makes all sessions stop serving an account that is being removed. A session normally also discards the
 // agent's declaration of the account. It keeps the declaration in two cases:
@@ -80,55 +37,6 @@ func (s *Service) RemoveAccount(account string) {
 			sess.scheduleReconnectToRedeclare(account)
 		}
 	}
-}
-
-// fenceCheckInterval is how often checkFences runs. With the directory's refresh, an idle session takes at most ten
-// seconds to detect that another session has attached its account.
-const fenceCheckInterval = 8 * time.Second
-
-// checkFences reattaches accounts whose fence no longer belongs to their session. Either another bridge has attached
-// the account, or the database was restored to an older state that would admit a stale writer.
-func (s *Service) checkFences(ctx context.Context) {
-	type attach struct {
-		session *session
-		fence   store.Fence
-	}
-	var suspects []attach
-	var accounts []string
-	for _, account := range s.pending.fences.Take() {
-		for _, d := range s.declarers.find(account) {
-			own := store.Fence{Account: account, HolderInstance: d.session.InstanceID(),
-				Epoch: d.session.epoch(account)}
-			if own.Epoch != 0 && own != s.cfg.Directory.Fence(account) {
-				suspects = append(suspects, attach{d.session, own})
-				accounts = append(accounts, account)
-			}
-		}
-	}
-	s.pending.fences.Add(accounts...)
-
-	// The directory's fence may be older than the attach, so the database decides.
-	stored, err := s.cfg.Fences.ChangedFences(ctx, store.Changes{Keys: accounts})
-	if err != nil {
-		return // Ignore the error: the next cache write also checks the fence.
-	}
-	for _, a := range suspects {
-		account := a.fence.Account
-		if stored[account] == a.fence {
-			continue
-		}
-		a.session.updateStateMachine(func(now time.Time) {
-			if a.session.accounts.get(account).epoch == a.fence.Epoch { // Otherwise, it was reattached since.
-				a.session.stateMachine.Fenced(now, account, a.fence.Epoch)
-			}
-		})
-	}
-}
-
-func (s *Service) allSessions() []*session {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Collect(maps.Values(s.sessionsBySecret))
 }
 
 // reevaluateStaleSessions checks a session's accounts against the registry again if the earlier decision to accept or
