@@ -205,9 +205,8 @@ func (a *actionRunner) registerAccounts(ctx context.Context, act link.Declare) {
 	sess.reconnectIfPolicyChanged()
 	sess.registerInDirectory()
 	sess.publishDeclaredAccounts(act.Accounts)
-	// Record which accounts are currently released (handed back to Clouddriver's built-in provider) before the registry
-	// evaluates them. If that state changes during the evaluation, reevaluateStaleSessions sees the difference and
-	// evaluates the account again.
+	// Record the returned accounts before the registry evaluates them. If a user returns or resumes an account during
+	// the evaluation, reevaluateStaleSessions sees the difference and evaluates the account again.
 	sess.recordDeclaredAccounts(act.Accounts, cfg.Accounts.ReturnedAccounts())
 	verdicts, err := cfg.Accounts.Declare(ctx, act.Agent, sess.identity, sess.servableDynamicAccounts(), act.Accounts)
 	if err == nil {

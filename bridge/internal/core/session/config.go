@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"log/slog"
@@ -74,6 +75,16 @@ type Config struct {
 	MetricsInterval time.Duration
 	Metrics         prometheus.Registerer
 	Log             *slog.Logger
+}
+
+func (c *Config) applyDefaults() {
+	c.CacheCheckInterval = cmp.Or(c.CacheCheckInterval, 5*time.Minute)
+	c.CacheTickInterval = cmp.Or(c.CacheTickInterval, 10*time.Second)
+	c.ReconnectGracePeriod = cmp.Or(c.ReconnectGracePeriod, 6*time.Second)
+	c.TakeoverDelay = cmp.Or(c.TakeoverDelay, 10*time.Second)
+	if c.FleetSize == nil {
+		c.FleetSize = c.Accounts.Len
+	}
 }
 
 // DynamicAccounts assigns dynamic accounts to agents, and is implemented by dynamic.Service. A session notifies it when

@@ -10,20 +10,23 @@
 //   - A session's actions start in the order in which link.Bridge emitted them, so an account's writes stay ordered.
 //     Database reads run with bounded concurrency.
 //   - Ending a session is never blocked by an action, a full cache queue, or an agent that does not read.
-//   - A session is admitted only if the bridge has room for it (admission.go and package capacity).
+//   - A session is admitted only if the bridge has room for it (package admission).
 //   - When one stream ends, the session ends. Its cleanup does not affect a newer session of the same agent.
 //
 // Each Session call owns and waits for two workers. The action runner accesses the database. The notifier updates the
-// router, the directory and the log without blocking. The Service owns the session ticker and the goroutines that
-// maintain accounts and assign them to replicas. Each stream's handler receives its frames. Writers run on demand, and
-// Service.Close waits for them.
+// router, the directory and the log without blocking. The Service owns the session ticker. Each stream's handler
+// receives its frames. Writers run on demand, and Service.Close waits for them.
 //
-// Lock order: Service.mu before session.mu. Neither is held while anything is sent, written or logged.
+// Work that only depends on sessions has its own packages, which parts.go connects:
+//   - admission, balancer and assigner decide which bridge holds an agent, and which replica caches an account.
+//   - cachecheck finds damage to the cache, cacherepair repairs it, and resync runs the resyncs that users request.
+//   - agentproblems, agentversion and handovercheck answer questions about agents.
+//
+// Lock order: Service.mu and holderIndex.mu before session.mu. None is held while anything is sent, written or logged.
 //
 // A layer 7 balancer can send a session's streams to different bridges. The session's secret includes a hash of its
 // bridge's name, so a relay needs no database query. If a relay fails, the session ends and the agent reconnects.
 //
 // Agents send heartbeats on whole seconds, and the bridge replies in batches, because wakeups dominate the CPU time of
-// an idle bridge. Changed fences reveal lost attaches within ten seconds (checks.go). After a database restore,
-// every account is compared again (restore.go).
+// an idle bridge. Changed fences reveal lost attaches within ten seconds (fence_check.go).
 package session

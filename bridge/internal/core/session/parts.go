@@ -15,7 +15,7 @@ import (
 // This file connects the sessions to the parts that depend on them. Each part has its own package and state, and sees a
 // session only through a small interface.
 
-// Parts holds the parts that other packages call.
+// Parts holds the parts of a Service. Other packages call the exported ones directly.
 type Parts struct {
 	// Admission limits the sessions of this bridge.
 	Admission *admission.Controller
@@ -31,9 +31,19 @@ type Parts struct {
 	Resyncs resync.Runner
 	// UnsupportedAgents lists the agents that are too old to get a session.
 	UnsupportedAgents *agentversion.UnsupportedAgents
+
+	// assigner decides which replica caches an account, and balancer moves agents to other bridges.
+	assigner *assigner.Assigner
+	balancer *balancer.Balancer
+	// repairer reattaches accounts after a loss of rows or a restore.
+	repairer *cacherepair.Repairer
+	// firstSyncs delays new accounts while the database is behind.
+	firstSyncs firstSyncGate
 }
 
+// createParts creates each part after those that it calls.
 func (s *Service) createParts() {
+	s.firstSyncs = admission.NewFirstSyncGate(totalWindowBytes)
 	s.UnsupportedAgents = agentversion.NewUnsupportedAgents()
 	s.Admission = newAdmission(s)
 	s.balancer = newBalancer(s)

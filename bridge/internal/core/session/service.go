@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -9,47 +8,42 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/status"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/cache/cacherepair"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/assigner"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/balancer"
 	"github.com/fairlead/fairlead/internal/wake"
 	_ "github.com/fairlead/fairlead/proto/compress" // agents compress their inventory
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 )
 
-// Service implements fairlead.agent.v1.AgentService.
+// Service implements fairlead.agent.v1.AgentService. It opens, finds and ends sessions.
 type Service struct {
 	agentv1.UnimplementedAgentServiceServer
 	Parts
 
 	cfg Config
 	// routeID is the part of a session secret that identifies this bridge.
-	routeID    string
-	health     *health.Server
-	streamWG   sync.WaitGroup
-	firstSyncs firstSyncGate
+	routeID string
+	health  *health.Server
+	// streamWG tracks the goroutines that can outlast their session's handler.
+	streamWG sync.WaitGroup
+	ticker   sessionTicker
 	// unauthenticatedConns tracks the connections that have not authenticated yet.
 	unauthenticatedConns connTracker
-	rejections           *prometheus.CounterVec
-	logLimiter           logLimiter
-	metrics              *sessionMetrics
-	ticker               sessionTicker
-	balancer             *balancer.Balancer
-	assigner             *assigner.Assigner
-	holders              holderIndex
-	// pending holds the accounts that the periodic loops must visit, and declarers finds their sessions.
-	pending   pendingAccounts
-	declarers declarerIndex
 
-	repairer *cacherepair.Repairer
+	// declarers and holders find the sessions that declare an account, and the one that caches it.
+	declarers declarerIndex
+	holders   holderIndex
+	// pending holds the accounts that Run must visit.
+	pending pendingAccounts
+
+	metrics    *sessionMetrics
+	rejections *prometheus.CounterVec
+	logLimiter logLimiter
 
 	mu               sync.Mutex
 	sessionsBySecret map[string]*session
@@ -65,14 +59,7 @@ type Service struct {
 
 // New returns a Service for cfg, with defaults applied.
 func New(cfg Config) *Service {
-	cfg.CacheCheckInterval = cmp.Or(cfg.CacheCheckInterval, 5*time.Minute)
-	cfg.CacheTickInterval = cmp.Or(cfg.CacheTickInterval, 10*time.Second)
-	cfg.ReconnectGracePeriod, cfg.TakeoverDelay = cmp.Or(cfg.ReconnectGracePeriod, 6*time.Second),
-		cmp.Or(cfg.TakeoverDelay,
-			10*time.Second)
-	if cfg.FleetSize == nil {
-		cfg.FleetSize = cfg.Accounts.Len
-	}
+	cfg.applyDefaults()
 	s := &Service{
 		cfg:                  cfg,
 		routeID:              routeForBridge(cfg.BridgeName),
@@ -83,7 +70,6 @@ func New(cfg Config) *Service {
 		logLimiter:           logLimiter{windows: map[string]*logWindow{}},
 		metrics:              newSessionMetrics(cfg.Metrics),
 		sessionsBySecret:     map[string]*session{},
-		firstSyncs:           admission.NewFirstSyncGate(totalWindowBytes),
 		sessionsByProcess:    map[string]*session{},
 		sessionsByInstanceID: map[string]*session{},
 	}
@@ -198,7 +184,8 @@ func (s *Service) allSessions() []*session {
 // registerProcess indexes a session by its agent process, and returns the previous session of that process, if any.
 // idConflict reports whether a session of another identity uses the same instance ID.
 func (s *Service) registerProcess(sess *session) (previous *session, idConflict bool) {
-	instanceID, process := sess.InstanceID(), sess.ProcessID()
+	instanceID := sess.InstanceID()
+	process := sess.ProcessID()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	previous = s.sessionsByProcess[process]

@@ -89,9 +89,8 @@ type session struct {
 	draining, agentStopping bool
 	agent                   *linkv1.Agent
 	helloHandled            bool
-	// declaredAccounts holds the accounts that the agent has declared. The value is true if the account was released
-	// when the registry last evaluated it. A released account is one that a user has handed back to Clouddriver's
-	// built-in provider, so that agents may not serve it.
+	// declaredAccounts holds the accounts that the agent has declared. The value is true if a user had returned the
+	// account to Clouddriver's built-in provider when the registry last evaluated it.
 	declaredAccounts map[string]bool
 	// isDeclaring is true until the registry has processed the latest declarations.
 	isDeclaring    bool
@@ -126,8 +125,8 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 	}
 	sess.sessionWriter = newFrameWriter(sess, sess.nextSessionFrame, sess.sendSessionFrame)
 	sess.actionRunner = newActionRunner(sess)
-	sess.actionWorker, sess.notifierWorker = &wake.Worker{ProcessPending: sess.actionRunner.run},
-		&wake.Worker{ProcessPending: (&notifier{session: sess}).run}
+	sess.actionWorker = &wake.Worker{ProcessPending: sess.actionRunner.run}
+	sess.notifierWorker = &wake.Worker{ProcessPending: (&notifier{session: sess}).run}
 	sess.log = s.cfg.Log.With("session", sess.id)
 	sess.ctx, sess.cancel = context.WithCancel(stream.Context())
 	core, err := link.NewBridge(sess.startedAt, link.BridgeConfig{

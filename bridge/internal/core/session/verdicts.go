@@ -10,30 +10,29 @@ import (
 
 // RemoveAccount makes all sessions stop serving an account that is being removed. A session normally also discards the
 // agent's declaration of the account. It keeps the declaration in two cases:
-//   - The account was released, which means that a user handed it back to Clouddriver's built-in provider. The
-//     declaration is rejected but kept, so that it can be accepted again if the user reverses the release. The agent
-//     would not declare the account a second time.
+//   - A user has returned the account to Clouddriver's built-in provider. The declaration is rejected but kept, so that
+//     it can be accepted again if the user resumes the account. The agent would not declare it a second time.
 //   - The declaration was already rejected, because the account name belonged to another cluster or was denied to a
 //     manager. That name is about to become available.
 func (s *Service) RemoveAccount(account string) {
-	_, released := s.cfg.Accounts.ReturnedAccounts()[account]
+	_, isReturned := s.cfg.Accounts.ReturnedAccounts()[account]
 	entry, _ := s.cfg.Accounts.Get(account)
 	for _, sess := range s.allSessions() {
-		if !released && s.cfg.Accounts.HasClusterConflict(account, sess.InstanceID()) {
+		if !isReturned && s.cfg.Accounts.HasClusterConflict(account, sess.InstanceID()) {
 			continue
 		}
 		served := sess.servesAccount(account)
-		if !released && !served && sess.identity.ActsForManager() {
+		if !isReturned && !served && sess.identity.ActsForManager() {
 			continue // retryManagerRejections accepts the declaration after the removal.
 		}
 		sess.updateStateMachine(func(now time.Time) {
-			if released {
+			if isReturned {
 				sess.stateMachine.Reconsider(now)
 				return
 			}
 			sess.stateMachine.Removed(now, account)
 		})
-		if served && !released && entry.Declaration.GetDynamic() == 0 {
+		if served && !isReturned && entry.Declaration.GetDynamic() == 0 {
 			sess.scheduleReconnectToRedeclare(account)
 		}
 	}
@@ -90,7 +89,7 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	if sess.servesFormerCluster(d) {
 		return true
 	}
-	wasReleased, isDeclared := sess.declaredAccounts[account]
+	wasReturned, isDeclared := sess.declaredAccounts[account]
 	if !isDeclared {
 		return false
 	}
@@ -101,7 +100,7 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	if sess.accounts.get(account).isAccepted && isRowLost {
 		return true
 	}
-	return registry.IsReturned(account) != wasReleased || registry.IsConflictResolved(account, sess.agent.GetInstance())
+	return registry.IsReturned(account) != wasReturned || registry.IsConflictResolved(account, sess.agent.GetInstance())
 }
 
 // servesFormerCluster reports whether the session serves an account that has since moved to another cluster or agent.
@@ -152,15 +151,15 @@ func (s *Service) ReevaluateRejectedAccounts() {
 }
 
 // recordDeclaredAccounts records the accounts that the agent has declared. For each account, it also records whether
-// the account is in released, the accounts that were handed back to Clouddriver's built-in provider.
-func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released map[string]time.Time) {
+// the account is in returned, the accounts that were handed back to Clouddriver's built-in provider.
+func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, returned map[string]time.Time) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.isDeclaring = true
 	sess.service.declarers.set(sess, accounts)
 	sess.declaredAccounts = make(map[string]bool, len(accounts))
 	for _, a := range accounts {
-		_, sess.declaredAccounts[a.GetName()] = released[a.GetName()]
+		_, sess.declaredAccounts[a.GetName()] = returned[a.GetName()]
 		sess.service.pending.verdicts.Add(a.GetName())
 	}
 }
