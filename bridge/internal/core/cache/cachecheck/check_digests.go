@@ -159,7 +159,7 @@ func (s *Scheduler) recordResult(startedAt time.Time, err error) {
 		s.lastingErr.Store(nil)
 	case s.digestsFailingSince.IsZero():
 		s.digestsFailingSince = startedAt
-		s.opts.Log.Warn("failed to check the cache; the agents will compare their accounts instead",
+		s.opts.Log.Warn("failed to check the cache, so the agents will compare their accounts",
 			"error", err.Error())
 	case time.Since(s.digestsFailingSince) >= failurePeriod:
 		s.lastingErr.Store(&err)
