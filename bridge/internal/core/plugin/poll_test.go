@@ -2,7 +2,6 @@ package plugin
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http/httptest"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/polls"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -180,8 +180,8 @@ func TestPoll_FailsIfDiscoveryFailed(t *testing.T) {
 		outcome.GetFailures()) == 0 {
 		t.Error("the poll succeeded, so Clouddriver would evict the kind")
 	}
-	if got := fmt.Sprint(s.opts.Polling.Tracker.Problems()); !strings.Contains(got, "API discovery failed") {
-		t.Errorf("the problems are %s", got)
+	if got := s.opts.Polling.Tracker.AccountProblem("prod"); !strings.Contains(got.Reason, "API discovery failed") {
+		t.Errorf("the problem is %+v", got)
 	}
 }
 
@@ -203,9 +203,11 @@ func TestPoll_LeavesHalfOfTheCommandsToDeploys(t *testing.T) {
 		}
 		cancel()
 		synctest.Wait()
-		// The canceled polls are not failures of their account.
-		if got := fmt.Sprint(s.opts.Polling.Tracker.Problems()); !strings.Contains(got, "fail for account prod:") {
-			t.Errorf("the problems are %s", got)
+		if got := s.opts.Polling.Tracker.AccountProblem("prod"); got.Code != reasoncode.PollsFailed {
+			t.Errorf("the rejected poll has the problem %+v", got)
+		}
+		if got := s.opts.Polling.Tracker.AccountProblem("waiting"); got.Code != "" {
+			t.Errorf("the canceled polls have the problem %+v", got)
 		}
 	})
 }
@@ -241,8 +243,12 @@ func TestPollProblem_ShowsEachLineOnceWithTheFix(t *testing.T) {
 	})
 	_, _ = s.runPoll(t.Context(), "namespaced", listOf("customResourceDefinition"), io.Discard)
 	_, _ = s.runPoll(t.Context(), "prod", listOf("pod"), io.Discard)
-	if got := fmt.Sprint(s.opts.Polling.Tracker.Problems()); strings.Count(got, "no access") != 1 ||
-		!strings.Contains(got, "denied for account prod:") || !strings.Contains(got, "omitKinds") {
-		t.Errorf("the problems are %s", got)
+	got := s.opts.Polling.Tracker.AccountProblem("prod")
+	if got.Code != reasoncode.PollsDenied || strings.Count(got.Text, "no access") != 1 ||
+		!strings.Contains(got.Fix, "omitKinds") {
+		t.Errorf("the problem is %+v", got)
+	}
+	if got := s.opts.Polling.Tracker.AccountProblem("namespaced"); got.Code != "" {
+		t.Errorf("the denied list of CRDs has the problem %+v", got)
 	}
 }
