@@ -35,8 +35,8 @@ type budget struct {
 
 // budgetFor returns the budget for a fleet. It is the only rule that depends on the number of accounts.
 //
-// A fleet that one tick can read completely gets the full budget, so that any lost row is found in one tick. That costs
-// 50 times as much as reading one account in each tick, which is what a larger fleet has always paid.
+// A fleet that one tick can read completely gets the full budget, so that any lost row is found in one tick. A larger
+// fleet reads one account in each tick, because the full budget would multiply its idle load by up to 50.
 func (i Intervals) budgetFor(fleetSize int) budget {
 	b := budget{accountsPerTick: 1, maxGroupEntries: maxSampleEntries}
 	b.periods[depthApplications] = 31 * i.Tick
