@@ -12,5 +12,5 @@
 //   - The queues hold at most one entry for each account and depth.
 //   - The Scheduler calls no other package while it holds its lock, so sessions can report evidence under theirs.
 //
-// See docs/design/cache-audits.md.
+// See docs/design/cache-checks.md.
 package cachecheck
