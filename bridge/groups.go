@@ -83,6 +83,9 @@ func newDeckViews(c *core.Core, groups *group.Groups) *deckapi.Views {
 
 // newGroups creates the component that presents groups to Clouddriver as accounts and runs their rollouts.
 func newGroups(c *core.Core, definitions *registry.Registry, breaker *registry.CircuitBreaker) *group.Groups {
+	sessionsOf := func(account string) []*store.Agent {
+		return slices.Concat(c.Directory.LocalSessions(account), c.Directory.RemoteSessions(account))
+	}
 	return group.New(group.Options{
 		Directory: &registry.Directory{
 			Accounts: c.Dispatcher.Accounts,
@@ -94,14 +97,14 @@ func newGroups(c *core.Core, definitions *registry.Registry, breaker *registry.C
 		Members: member.PoolOptions{
 			Runner: c.Runner,
 			AgentProcessIDs: func(account string) (processes []string) {
-				for _, s := range slices.Concat(c.Directory.LocalSessions(account), c.Directory.RemoteSessions(account)) {
+				for _, s := range sessionsOf(account) {
 					processes = append(processes, s.InstanceID)
 				}
 				slices.Sort(processes)
 				return slices.Compact(processes)
 			},
 			AgentCapabilities: func(account string) (levels []link.Capability) {
-				for _, s := range slices.Concat(c.Directory.LocalSessions(account), c.Directory.RemoteSessions(account)) {
+				for _, s := range sessionsOf(account) {
 					levels = append(levels, link.Capability(s.Capability))
 				}
 				return levels

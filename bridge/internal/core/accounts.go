@@ -45,15 +45,20 @@ func (c *Core) newRegistry() *accounts.Registry {
 		ApplicationsTable: c.Store.Dialect().TableName(c.Config.Cache.TableNamespace, cats.Applications, false),
 		ClustersTable:     c.Store.Dialect().TableName(c.Config.Cache.TableNamespace, cats.Clusters, false),
 		IsPluginActive:    c.PluginCalls.IsPluginConnected,
-		Reconsider:        func() { c.Sessions.ReevaluateAccounts() },
-		FindGroup:         func(ctx context.Context, name string) (string, error) { return c.groups.FindName(ctx, name) },
-		GroupNames:        c.GroupNames,
-		LoadGroups:        c.loadGroups,
-		CachedGroups:      func() []groupspec.Spec { return c.groups.Specs() },
-		IsSealed:          func(ctx context.Context, name string) (bool, error) { return c.migrations.IsSealed(ctx, name) },
-		IsOlderTeamToken:  func(subject string) bool { return c.migrations.IsOlderTeamToken(subject) },
-		PolicyFor:         c.Policies.ForAccount,
-		Metrics:           c.Metrics,
+		// These functions call components that are created or attached later.
+		Reconsider: func() { c.Sessions.ReevaluateAccounts() },
+		FindGroup: func(ctx context.Context, name string) (string, error) {
+			return c.groups.FindName(ctx, name)
+		},
+		GroupNames:   c.GroupNames,
+		LoadGroups:   c.loadGroups,
+		CachedGroups: func() []groupspec.Spec { return c.groups.Specs() },
+		IsSealed: func(ctx context.Context, name string) (bool, error) {
+			return c.migrations.IsSealed(ctx, name)
+		},
+		IsOlderTeamToken: func(subject string) bool { return c.migrations.IsOlderTeamToken(subject) },
+		PolicyFor:        c.Policies.ForAccount,
+		Metrics:          c.Metrics,
 	})
 }
 

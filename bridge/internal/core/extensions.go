@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/plugin"
 )
 
-// This file is all that the core asks of the optional parts. Each Attach method must be called before Run.
+// This file is all that the core asks of the optional parts. It also uses dispatch.Groups, and the procedures in
+// plugin/extensions.go. Each Attach method must be called before Run.
 
 // GroupDefinitions lets the core keep accounts from taking the name of a group, or joining another team's group.
 type GroupDefinitions interface {
@@ -52,7 +53,7 @@ func (c *Core) AttachMigrations(migrations Migrations, procedures plugin.Migrati
 	c.Plugin.AttachMigrations(procedures, selector)
 }
 
-// Monitor diagnoses the bridge. The core only passes its results on.
+// Monitor is the piece of the admin part that diagnoses the bridge. The core only passes its results on.
 type Monitor interface {
 	// PluginProblems returns the sentences that the plugin shows in Clouddriver's /health.
 	PluginProblems() []string

@@ -43,7 +43,7 @@ func (c *Core) RefreshTask(table string, refresh func(context.Context) error) Ta
 	}
 }
 
-// addCoreTasks adds every background loop of the core.
+// addCoreTasks adds the background loops of the core. Sessions.Run also runs those of its components.
 func (c *Core) addCoreTasks() {
 	c.AddTasks(UntilStopped,
 		c.RestoreDetector.Run,

@@ -55,7 +55,7 @@ func (d *Dispatcher) groupsBeside(accounts []call.Account) (visible []call.Accou
 	}
 
 	visible, hidden = d.Groups.ListGroups()
-	visible = slices.DeleteFunc(visible, func(group call.Account) bool { return isAccount(group.Declaration.GetName()) })
+	visible = slices.DeleteFunc(visible, func(g call.Account) bool { return isAccount(g.Declaration.GetName()) })
 	hidden = slices.DeleteFunc(hidden, isAccount)
 	return visible, hidden
 }

@@ -2,7 +2,7 @@
 //
 // Invariants:
 //   - Groups receives only the commands and status reads for the name of a group.
-//   - A change to a frozen account or group never starts.
+//   - A change to a frozen group never reaches Groups. The router rejects it, as it does for a frozen account.
 //   - An account hides a group with the same name.
 package dispatch
 
@@ -36,7 +36,7 @@ type Groups interface {
 	IsGroup(name string) bool
 	// FindGroup returns the account that represents a group in Clouddriver.
 	FindGroup(name string) (call.Account, bool)
-	// ListGroups returns the accounts that represent groups, and the names of the groups that Clouddriver must not list.
+	// ListGroups returns the accounts that represent groups, and the names of those that Clouddriver must not list.
 	// A group with the name of an account is in neither result.
 	ListGroups() (visible []call.Account, hidden []string)
 	// PlanningRead runs a read that Clouddriver makes while the plugin plans an operation on a group.

@@ -79,7 +79,8 @@ func newDispatcher(frozen ...string) (*Dispatcher, *fakeTarget, *fakeGroups) {
 		}
 		return nil
 	}
-	d := &Dispatcher{Accounts: fakeAccounts{}, Router: router, Checker: router, CheckFreeze: checkFreeze, Groups: groups}
+	d := &Dispatcher{Accounts: fakeAccounts{}, Router: router, Checker: router, CheckFreeze: checkFreeze,
+		Groups: groups}
 	return d, router, groups
 }
 

@@ -17,8 +17,9 @@
 // router, the directory and the log without blocking. The Service owns the session ticker. Each stream's handler
 // receives its frames. Writers run on demand, and Service.Close waits for them.
 //
-// Work that only depends on sessions has its own packages, which parts.go connects:
-//   - admission, balancer and assigner decide which bridge holds an agent, and which replica caches an account.
+// Work that only depends on sessions has its own packages, which components.go connects:
+//   - admission and balancer decide which bridge holds an agent.
+//   - replicas decides which replica caches an account, and assigner applies that plan.
 //   - cachecheck finds damage to the cache, cacherepair repairs it, and resync runs the resyncs that users request.
 //   - agentproblems, agentversion and handovercheck answer questions about agents.
 //

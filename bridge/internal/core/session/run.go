@@ -12,7 +12,7 @@ import (
 // together.
 const registryDebounceDelay = 100 * time.Millisecond
 
-// Run runs the parts that have a loop, and keeps the sessions' verdicts and attaches current, until ctx is canceled.
+// Run runs the loops of the components, and keeps the sessions' verdicts and attaches current, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	s.cfg.Directory.Watch(&s.pending.fences)
 	var wg sync.WaitGroup

@@ -23,7 +23,7 @@ import (
 // Service implements fairlead.agent.v1.AgentService. It opens, finds and ends sessions.
 type Service struct {
 	agentv1.UnimplementedAgentServiceServer
-	Parts
+	Components
 
 	cfg Config
 	// routeID is the part of a session secret that identifies this bridge.
@@ -73,7 +73,7 @@ func New(cfg Config) *Service {
 		sessionsByProcess:    map[string]*session{},
 		sessionsByInstanceID: map[string]*session{},
 	}
-	s.createParts()
+	s.createComponents()
 	s.ticker.tokenRevision = cfg.Authenticator.TokenRevision
 	s.updateHealth()
 	cfg.Accounts.SetRemovalListener(s.RemoveAccount)

@@ -12,11 +12,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/session/handovercheck"
 )
 
-// This file connects the sessions to the parts that depend on them. Each part has its own package and state, and sees a
-// session only through a small interface.
+// This file connects the sessions to the components that depend on them. Each has its own package and state, and sees
+// a session only through a small interface.
 
-// Parts holds the parts of a Service. Other packages call the exported ones directly.
-type Parts struct {
+// Components holds the components of a Service. Other packages call the exported ones directly.
+type Components struct {
 	// Admission limits the sessions of this bridge.
 	Admission *admission.Controller
 	// CacheChecks looks for damage to the cache.
@@ -41,8 +41,8 @@ type Parts struct {
 	firstSyncs firstSyncGate
 }
 
-// createParts creates each part after those that it calls.
-func (s *Service) createParts() {
+// createComponents creates each component after those that it calls.
+func (s *Service) createComponents() {
 	s.firstSyncs = admission.NewFirstSyncGate(totalWindowBytes)
 	s.UnsupportedAgents = agentversion.NewUnsupportedAgents()
 	s.Admission = newAdmission(s)
