@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver.core;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.SelfCheck;
 import io.fairlead.clouddriver.core.client.StatusRequest;
 import java.lang.reflect.InvocationTargetException;
@@ -21,8 +22,8 @@ import org.slf4j.LoggerFactory;
  * Calls the optional parts in the order in which they were added, and isolates their failures.
  *
  * <p>A part that is absent, or that throws while it is created, is skipped and leaves nothing behind. If a later call
- * throws, only that call is skipped, because the hooks that the part has installed cannot be removed. Each case is
- * logged, and becomes a self-check warning.
+ * throws, only that call is skipped, because the hooks that the part has installed cannot be removed. {@link HookGuard}
+ * bypasses them if their code cannot be linked. Each case is logged, and becomes a self-check warning.
  */
 public final class Parts implements Part {
   private static final Logger log = LoggerFactory.getLogger(Parts.class);
@@ -33,16 +34,12 @@ public final class Parts implements Part {
     Optional<Part> create(PartContext context) throws Exception;
   }
 
-  /** One call into a part. */
-  interface Call {
-    void run() throws Exception;
-  }
-
   /** The state of one part. */
   final class Slot {
     private final String name;
     private final String impact;
     private final AtomicBoolean hasFailed = new AtomicBoolean();
+    private final HookGuard hooks = new HookGuard(error -> reportFailure("serve a request", error));
     /** This is null unless the part was created. */
     private volatile Part part;
 
@@ -56,9 +53,9 @@ public final class Parts implements Part {
     }
 
     /** Runs a call, and reports its failure instead of throwing. {@code action} completes "failed to". */
-    void guard(Supplier<String> action, Call call) {
+    void guard(Supplier<String> action, HookGuard.Call call) {
       try {
-        call.run();
+        hooks.callPart(call);
       } catch (Exception | LinkageError e) {
         reportFailure(action.get(), e);
       }

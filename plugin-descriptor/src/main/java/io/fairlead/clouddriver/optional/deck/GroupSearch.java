@@ -2,6 +2,7 @@ package io.fairlead.clouddriver.optional.deck;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.RequestContext;
@@ -66,9 +67,9 @@ public final class GroupSearch {
   private Object wrapForCurrentUser(Object provider) {
     Callable<JsonNode> readableGroups = userAccess.keepUser(() ->
         BridgeClient.JSON.<JsonNode>valueToTree(views.read("", "", "fairlead-members")).at("/accounts/groups"));
-    return Proxies.wrapAll(provider, (method, arguments) ->
+    return Proxies.wrapAll(provider, HookGuard.protect(provider, (method, arguments) ->
         method.getName().equals("search") && arguments.length == ARGUMENT_COUNT && arguments[PAGE].equals(1)
-            ? search(provider, method, arguments, readableGroups) : method.invoke(provider, arguments));
+            ? search(provider, method, arguments, readableGroups) : method.invoke(provider, arguments)));
   }
 
   @SuppressWarnings("unchecked")

@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver.optional.deck;
 
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.Subclasses;
 import java.lang.reflect.Field;
@@ -22,8 +23,9 @@ final class ManifestViews {
     }
     ReflectionUtils.makeAccessible(field);
     try {
+      Object views = ReflectionUtils.getField(field, controller);
       ReflectionUtils.setField(field, controller,
-          Subclasses.around(ReflectionUtils.getField(field, controller), "getManifest", interceptor));
+          Subclasses.around(views, "getManifest", HookGuard.protect(interceptor)));
       return true;
     } catch (RuntimeException e) {
       return false;

@@ -4,6 +4,7 @@ import com.netflix.spinnaker.clouddriver.model.JobProvider;
 import io.fairlead.clouddriver.core.base.BoundedMap;
 import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.base.DisplayText;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.RequestContext;
 import io.fairlead.clouddriver.optional.shared.HoldLimiter;
@@ -67,7 +68,7 @@ public final class StatusInterceptor {
     }
     ReflectionUtils.makeAccessible(field);
     Object queue = ReflectionUtils.getField(field, controller);
-    ReflectionUtils.setField(field, controller, Proxies.wrap(field.getType(), (method, arguments) -> {
+    Proxies.Handler handler = HookGuard.protect(queue, (method, arguments) -> {
       if (arguments == null || arguments.length < 2 || !(arguments[1] instanceof Callable)
           || !isChecked(arguments[0])) {
         return method.invoke(queue, arguments);
@@ -77,7 +78,8 @@ public final class StatusInterceptor {
         arguments[1] = checkedRead;
         return method.invoke(queue, arguments);
       }, RequestContext.isFromDeck() ? deckStatus::apply : ManifestStatus::apply, MANIFEST_WINDOW, true);
-    }));
+    });
+    ReflectionUtils.setField(field, controller, Proxies.wrap(field.getType(), handler));
   }
 
   /** Replaces the Kubernetes provider in the list of JobController. */
@@ -99,11 +101,11 @@ public final class StatusInterceptor {
   }
 
   private Object wrap(Object jobProvider) {
-    return Proxies.wrap(JobProvider.class, (method, arguments) ->
+    return Proxies.wrap(JobProvider.class, HookGuard.protect(jobProvider, (method, arguments) ->
         method.getName().equals("collectJob") && isChecked(arguments[0])
             ? readStatus((String) arguments[0], () -> method.invoke(jobProvider, arguments), Callable::call,
                 RunJobStatus::apply, JOB_WINDOW, false)
-            : method.invoke(jobProvider, arguments));
+            : method.invoke(jobProvider, arguments)));
   }
 
   /**

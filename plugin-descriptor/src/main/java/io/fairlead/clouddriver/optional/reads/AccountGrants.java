@@ -2,6 +2,7 @@ package io.fairlead.clouddriver.optional.reads;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Subclasses;
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
@@ -50,13 +51,13 @@ final class AccountGrants {
   /** Returns a proxy for a FiatPermissionEvaluator. A subclass must not be wrapped, because it may deny more. */
   static Object wrap(Object evaluator) throws ReflectiveOperationException {
     AccountGrants grants = new AccountGrants(evaluator);
-    return Subclasses.around(evaluator, "hasPermission", (arguments, original) -> {
+    return Subclasses.around(evaluator, "hasPermission", HookGuard.protect((arguments, original) -> {
       if (!grants.isGranted(arguments)) {
         return original.proceed();
       }
       grants.lastDenial.remove();
       return true;
-    });
+    }));
   }
 
   /** The arguments are the authentication, the resource's name, its type and the authorization. */

@@ -2,6 +2,7 @@ package io.fairlead.clouddriver.optional.reads;
 
 import com.netflix.spinnaker.cats.cache.Cache;
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.Subclasses;
 import io.fairlead.clouddriver.core.queries.QueryScope;
@@ -88,7 +89,8 @@ final class ReadInterceptor implements AutoCloseable {
       hasPostProcessors = true;
     } else if (providerClasses.contains(type) || type.equals(Clouddriver.SEARCH_PROVIDER)) {
       try {
-        result = Subclasses.replaceMethods(bean, FastReads::serves, (method, arguments) -> serve(bean, method, arguments));
+        result = Subclasses.replaceMethods(bean, FastReads::serves,
+            HookGuard.protect(bean, (method, arguments) -> serve(bean, method, arguments)));
       } catch (RuntimeException | LinkageError e) {
         log.warn("Fairlead: cannot extend {}", type, e);
         return bean;
@@ -121,8 +123,8 @@ final class ReadInterceptor implements AutoCloseable {
       if (hasPostProcessors) {
         reads.stopSharingServerGroups();
       }
-      field.set(cacheUtils, Proxies.wrap(Cache.class, (method, arguments) ->
-          reads.callCache(method.getName(), arguments, () -> ReflectionUtils.invokeMethod(method, cache, arguments))));
+      field.set(cacheUtils, Proxies.wrap(Cache.class, HookGuard.protect(cache, (method, arguments) ->
+          reads.callCache(method.getName(), arguments, () -> ReflectionUtils.invokeMethod(method, cache, arguments)))));
     } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
       report(ReadPath.UNSUPPORTED, "the plugin cannot extend the SQL cache of this Clouddriver (" + e + ")");
       return;

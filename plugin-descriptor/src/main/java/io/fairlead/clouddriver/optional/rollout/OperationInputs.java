@@ -4,6 +4,7 @@ import static io.fairlead.clouddriver.optional.shared.Maps.asMap;
 
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.RequestContext;
@@ -48,11 +49,12 @@ final class OperationInputs {
     }
     ReflectionUtils.makeAccessible(field);
     registry = ReflectionUtils.getField(field, service);
-    ReflectionUtils.setField(field, service, Proxies.wrap(field.getType(), (method, arguments) -> {
+    Proxies.Handler handler = HookGuard.protect(registry, (method, arguments) -> {
       Object result = method.invoke(registry, arguments);
       return method.getName().equals(FIND_CONVERTER) && Clouddriver.isKubernetesClass(result.getClass())
           ? wrap(result, (String) arguments[0], onWarning) : result;
-    }));
+    });
+    ReflectionUtils.setField(field, service, Proxies.wrap(field.getType(), handler));
   }
 
   /** Returns a subclass of the converter, because Clouddriver selects preprocessors by its declared return types. */

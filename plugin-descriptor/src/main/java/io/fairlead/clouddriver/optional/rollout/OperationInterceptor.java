@@ -5,6 +5,7 @@ import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.RequestContext;
@@ -101,13 +102,15 @@ final class OperationInterceptor {
           + ", so rollouts fail when Clouddriver restarts");
     }
     holds.install(originalProcessor);
-    ReflectionUtils.setField(processor, controller,
-        Proxies.wrap(processor.getType(), (method, arguments) -> process(originalProcessor, method, arguments)));
-    ReflectionUtils.setField(tasks, controller, Proxies.wrap(TaskRepository.class, (method, arguments) ->
+    Proxies.Handler operationHandler =
+        HookGuard.protect(originalProcessor, (method, arguments) -> process(originalProcessor, method, arguments));
+    ReflectionUtils.setField(processor, controller, Proxies.wrap(processor.getType(), operationHandler));
+    Proxies.Handler taskHandler = HookGuard.protect(originalTasks, (method, arguments) ->
         method.getName().equals("get") ? poll(originalTasks, (String) arguments[0])
             // The controller lists its own tasks only at shutdown, to wait for them.
             : method.getName().equals("listByThisInstance") ? leases.handOver(originalTasks)
-            : method.invoke(originalTasks, arguments)));
+            : method.invoke(originalTasks, arguments));
+    ReflectionUtils.setField(tasks, controller, Proxies.wrap(TaskRepository.class, taskHandler));
   }
 
   /** Returns Clouddriver's task repository, or null if the controller is unsupported. */

@@ -4,6 +4,7 @@ import com.netflix.spinnaker.clouddriver.data.task.Status;
 import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import io.fairlead.clouddriver.core.base.BoundedMap;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.RequestContext;
 import io.fairlead.clouddriver.optional.shared.HoldLimiter;
@@ -72,10 +73,11 @@ final class TaskHolds {
     }
     ReflectionUtils.makeAccessible(field);
     Object repository = ReflectionUtils.getField(field, processor);
-    ReflectionUtils.setField(field, processor, Proxies.wrap(TaskRepository.class, (method, arguments) -> {
+    Proxies.Handler handler = HookGuard.protect(repository, (method, arguments) -> {
       Object result = method.invoke(repository, arguments);
       return method.getName().equals("create") && startingAgentTask.get() ? withSignal((Task) result) : result;
-    }));
+    });
+    ReflectionUtils.setField(field, processor, Proxies.wrap(TaskRepository.class, handler));
   }
 
   private Task withSignal(Task task) {

@@ -3,6 +3,7 @@ package io.fairlead.clouddriver.optional.rollout;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.optional.rollout.TaskLease.State;
@@ -53,7 +54,7 @@ final class TaskLeases implements SmartInitializingSingleton {
     }
     ReflectionUtils.makeAccessible(field);
     TaskRepository repository = (TaskRepository) ReflectionUtils.getField(field, processor);
-    ReflectionUtils.setField(field, processor, Proxies.wrap(TaskRepository.class, (method, arguments) -> {
+    Proxies.Handler handler = HookGuard.protect(repository, (method, arguments) -> {
       TaskLease lease = starting.get();
       if (lease == null || !method.getName().equals("create")) {
         return method.invoke(repository, arguments);
@@ -61,7 +62,8 @@ final class TaskLeases implements SmartInitializingSingleton {
       Task task = lease.task() != null ? lease.task() : (Task) method.invoke(repository, arguments);
       leases.putIfAbsent(task.getId(), lease);
       return lease.attach(task, repository);
-    }));
+    });
+    ReflectionUtils.setField(field, processor, Proxies.wrap(TaskRepository.class, handler));
     this.resumer = resumer;
     return true;
   }

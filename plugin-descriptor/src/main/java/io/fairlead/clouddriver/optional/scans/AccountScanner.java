@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import io.fairlead.clouddriver.core.accounts.AccountWatcher;
 import io.fairlead.clouddriver.core.accounts.Capture;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import java.io.IOException;
@@ -81,7 +82,7 @@ final class AccountScanner implements SmartInitializingSingleton, DisposableBean
   /** Returns a proxy for the repository bean. Methods are matched by name, because {@code save} was added in 1.29. */
   Object wrap(Object repository) {
     hasRepository = true;
-    return Proxies.wrapAll(repository, (method, arguments) -> {
+    return Proxies.wrapAll(repository, HookGuard.protect(repository, (method, arguments) -> {
       Object argument = method.getParameterCount() == 1 ? arguments[0] : null;
       switch (method.getName()) {
         case "create":
@@ -102,7 +103,7 @@ final class AccountScanner implements SmartInitializingSingleton, DisposableBean
         default:
       }
       return method.invoke(repository, arguments);
-    });
+    }));
   }
 
   private interface Invocation {

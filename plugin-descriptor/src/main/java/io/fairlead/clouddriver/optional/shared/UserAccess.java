@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver.optional.shared;
 
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.Reflection;
 import io.fairlead.clouddriver.core.base.RequestContext;
@@ -135,14 +136,15 @@ public final class UserAccess {
     }
     ReflectionUtils.makeAccessible(field);
     Object executor = ReflectionUtils.getField(field, bean);
-    ReflectionUtils.setField(field, bean, Proxies.wrap(field.getType(), (method, arguments) -> {
+    Proxies.Handler handler = HookGuard.protect(executor, (method, arguments) -> {
       for (int i = 0; i < method.getParameterCount(); i++) {
         if (method.getParameterTypes()[i] == Callable.class) {
           arguments[i] = keepUser(RequestContext.keepOrigin((Callable<?>) arguments[i]));
         }
       }
       return method.invoke(executor, arguments);
-    }));
+    });
+    ReflectionUtils.setField(field, bean, Proxies.wrap(field.getType(), handler));
     return true;
   }
 
