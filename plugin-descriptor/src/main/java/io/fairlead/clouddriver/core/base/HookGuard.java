@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver.core.base;
 
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /**
  * Takes the proxies of one optional part out of Clouddriver's way when the part's code cannot be linked, for example
@@ -42,12 +43,25 @@ public final class HookGuard {
     }
   }
 
+  /** Returns the guard of the part that is being called, or else a new one that reports to nobody. */
+  public static HookGuard current() {
+    HookGuard guard = installing.get();
+    return guard != null ? guard : new HookGuard(error -> {});
+  }
+
+  /** Runs code of the part that no proxy calls, such as an operation, whose errors Clouddriver does not even log. */
+  public <T> T watch(Supplier<T> code) {
+    try {
+      return code.get();
+    } catch (RuntimeException | LinkageError e) {
+      observe(e);
+      throw e;
+    }
+  }
+
   /** Returns a handler that calls only {@code target} after the current part has broken. The core must not use it. */
   public static Proxies.Handler protect(Object target, Proxies.Handler handler) {
-    HookGuard guard = installing.get();
-    if (guard == null) {
-      return handler;
-    }
+    HookGuard guard = current();
     return (method, arguments) -> {
       if (guard.isBroken) {
         return method.invoke(target, arguments);
@@ -63,10 +77,7 @@ public final class HookGuard {
 
   /** Returns an interceptor that only proceeds after the current part has broken. The core must not use it. */
   public static Subclasses.Interceptor protect(Subclasses.Interceptor interceptor) {
-    HookGuard guard = installing.get();
-    if (guard == null) {
-      return interceptor;
-    }
+    HookGuard guard = current();
     return (arguments, original) -> {
       if (guard.isBroken) {
         return original.proceed();

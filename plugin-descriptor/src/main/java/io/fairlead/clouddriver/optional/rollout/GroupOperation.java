@@ -7,6 +7,7 @@ import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
 import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.base.DisplayText;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.RequestContext;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
@@ -57,6 +58,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   private final Map<String, Object> request = new HashMap<>();
   private final TaskLease lease;
   private final Stages stages;
+  private final HookGuard guard;
   /** The checkpoint is null if the task cannot be resumed. */
   private final Checkpoint checkpoint;
   /** The target is null unless the stage selects its resource by criteria. */
@@ -80,7 +82,8 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   GroupOperation(AtomicOperation<Object> delegate, Function<String, AtomicOperation<Object>> retarget, String group,
       BridgeClient bridge, AgentJobExecutor executor, UserAccess userAccess, ManifestValidation validation,
-      Duration retryInterval, TaskLease lease, Checkpoint checkpoint, Stages stages) {
+      Duration retryInterval, TaskLease lease, Checkpoint checkpoint, Stages stages, HookGuard guard) {
+    this.guard = guard;
     this.retarget = retarget;
     this.dynamicTarget = DynamicTarget.of(checkpoint);
     this.stages = stages;
@@ -127,6 +130,10 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   @Override
   public Object operate(List<Object> priorOutputs) {
+    return guard.watch(() -> start(priorOutputs));
+  }
+
+  private Object start(List<Object> priorOutputs) {
     startedAt = System.nanoTime();
     task = TaskRepository.threadLocalTask.get();
     taskLog = new RolloutLog(task, System::nanoTime);
@@ -150,7 +157,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     mayHaveStarted = !checkpoint.plans.isEmpty();
     task = TaskRepository.threadLocalTask.get();
     taskLog = new RolloutLog(task, System::nanoTime);
-    return run(new ArrayList<>());
+    return guard.watch(() -> run(new ArrayList<>()));
   }
 
   private Object run(List<Object> priorOutputs) {

@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
 import com.netflix.spinnaker.clouddriver.orchestration.events.OperationEvent;
 import io.fairlead.clouddriver.core.base.DisplayText;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
 import java.io.IOException;
@@ -121,20 +122,25 @@ final class ManifestValidation {
    * Returns an operation that runs this validation first. An operation without annotations is returned unchanged,
    * because its class name appears in the task log and in Clouddriver's metrics.
    */
-  AtomicOperation<Object> before(AtomicOperation<Object> operation) {
-    return manifests.isEmpty() ? operation : new ValidatedOperation(operation);
+  AtomicOperation<Object> before(AtomicOperation<Object> operation, HookGuard guard) {
+    return manifests.isEmpty() ? operation : new ValidatedOperation(operation, guard);
   }
 
   private final class ValidatedOperation implements AtomicOperation<Object> {
     private final AtomicOperation<Object> delegate;
+    private final HookGuard guard;
 
-    ValidatedOperation(AtomicOperation<Object> delegate) {
+    ValidatedOperation(AtomicOperation<Object> delegate, HookGuard guard) {
       this.delegate = delegate;
+      this.guard = guard;
     }
 
     @Override
     public Object operate(List<Object> priorOutputs) {
-      run();
+      guard.watch(() -> {
+        run();
+        return null;
+      });
       return delegate.operate(priorOutputs);
     }
 

@@ -49,6 +49,7 @@ final class OperationInterceptor {
 
   final DeployHints deployHints = new DeployHints();
 
+  private final HookGuard guard = HookGuard.current();
   private final BridgeClient bridge;
   private final UserAccess userAccess;
   private final Predicate<String> isAgentAccount, isGroup;
@@ -182,12 +183,12 @@ final class OperationInterceptor {
       if (!manifests.isEmpty()) {
         deployHints.add(account, manifests, ClouddriverOperations.versionedSetting(operation));
       }
-      return new ManifestValidation(bridge, BridgeRetry.DEFAULT, account, manifests).before(operation);
+      return new ManifestValidation(bridge, BridgeRetry.DEFAULT, account, manifests).before(operation, guard);
     }
     BridgeRetry retry = new BridgeRetry(GroupOperation.START_TIMEOUT, RETRY_INTERVAL);
     return new GroupOperation(operation, name -> inputs.retarget(checkpoint, name), account, bridge, executor.get(),
         userAccess, new ManifestValidation(bridge, retry, account, manifests), RETRY_INTERVAL, lease, checkpoint,
-        holds.stages);
+        holds.stages, guard);
   }
 
   private Task poll(TaskRepository tasks, String id) {

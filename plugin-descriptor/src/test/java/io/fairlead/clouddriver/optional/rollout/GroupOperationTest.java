@@ -14,6 +14,7 @@ import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import com.netflix.spinnaker.clouddriver.jobs.JobRequest;
 import com.netflix.spinnaker.clouddriver.jobs.JobResult;
 import com.netflix.spinnaker.clouddriver.kubernetes.op.FakeOperation;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.base.RequestContext;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
@@ -51,6 +52,7 @@ import org.slf4j.MDC;
 /** Tests GroupOperation, Plans and OperationRun together. The members of the group "fleet" are a, b and c. */
 @Timeout(30)
 class GroupOperationTest {
+  HookGuard guard = HookGuard.current();
   static final String RECORDED = "{'recorded':true}", SUCCESS = "{'result':{'member':'a'}}";
   static final String PLAN_ALL_MEMBERS = "{'plan':{'members':['a','b','c'],'wave':1}}";
 
@@ -156,7 +158,18 @@ class GroupOperationTest {
     return new GroupOperation(new FakeOperation("fleet", body),
         name -> new FakeOperation("fleet", () -> kubectl("delete " + name, "")), "fleet", client, executor, userAccess,
         new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ZERO, lease, checkpoint,
-        new FakeStages());
+        new FakeStages(), guard);
+  }
+
+  @Test
+  void reportsCodeThatCannotBeLinked() {
+    List<String> reported = new ArrayList<>();
+    guard = new HookGuard(error -> reported.add(error.getMessage()));
+
+    assertThrows(Throwable.class, () -> operate(() -> {
+      throw new NoSuchMethodError("gone");
+    }));
+    assertEquals(List.of("gone"), reported);
   }
 
   String failureOf(Supplier<Object> body) {

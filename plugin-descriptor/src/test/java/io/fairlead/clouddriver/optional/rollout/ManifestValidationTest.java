@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.netflix.spinnaker.clouddriver.kubernetes.op.FakeOperation;
+import io.fairlead.clouddriver.core.base.HookGuard;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
 import io.fairlead.clouddriver.core.client.FakeBridge;
@@ -40,7 +41,7 @@ class ManifestValidationTest {
 
   Object deploy(BridgeRetry retry, Map<?, ?>... manifests) {
     return new ManifestValidation(new BridgeClient(bridge.settings()), retry, "prod", List.of(manifests))
-        .before(new FakeOperation("prod", () -> "deployed")).operate(List.of());
+        .before(new FakeOperation("prod", () -> "deployed"), HookGuard.current()).operate(List.of());
   }
 
   @Test
