@@ -155,8 +155,7 @@ func (b *Bridge) applyAccountDecision(v *linkv1.AccountVerdict) {
 		return // the agent withdrew the account after the Declare
 	}
 	if acc.hasDecision && acc.accepted == v.GetAccepted() && acc.lastDecision.GetReason() == v.GetReason() {
-		if acc.accepted && !(proto.Equal(acc.lastDecision.GetCache(), v.GetCache()) &&
-			proto.Equal(acc.lastDecision.GetSettings(), v.GetSettings())) {
+		if acc.accepted && !proto.Equal(acc.lastDecision, v) {
 			acc.lastDecision = v // The account is still accepted, but its cache policy or settings changed.
 			b.sendSession(frame)
 		}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/internal/inheritance"
 	"github.com/fairlead/fairlead/internal/permission"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -30,6 +31,12 @@ const (
 
 // Names returns the sorted names of all settings.
 func Names() []string { return slices.Sorted(maps.Keys(allSettings(nil))) }
+
+// Apply returns a declaration whose unset settings have the values of source. Agents apply the same rules; see
+// inheritance.Apply.
+func Apply(declared, source *linkv1.Account) *linkv1.Account {
+	return inheritance.Apply(declared, source)
+}
 
 // Settings returns the settings of an account that differ from the defaults, in the format of the agent configuration.
 func Settings(a *linkv1.Account) map[string]any {

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/fairlead/fairlead/internal/inheritance"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -19,7 +20,7 @@ func parse(t *testing.T, text string) *linkv1.Account {
 
 func TestChanges_CoversEveryDeclaredField(t *testing.T) {
 	notSettings := []string{"name", "cluster", "formerCluster", "dynamic", "labels", "zone",
-		"clusterUnverified", "approvedCluster", "movedFrom"}
+		"clusterUnverified", "approvedCluster", "movedFrom", "unsetSettings", "inherited"}
 	changed := parse(t, `{"environment": "e", "accountType": "t", "namespaces": ["a"], "omitNamespaces": ["a"],
 "kinds": ["pod"], "omitKinds": ["pod"], "customResources": [{"kubernetesKind": "A.b"}], "onlySpinnakerManaged": true,
 "metrics": true, "debug": true, "namingStrategy": "n", "permissions": {"READ": {"roles": ["a"]}},
@@ -52,5 +53,11 @@ func TestChanges_IgnoresEquivalentSpellings(t *testing.T) {
 "customResources": [{"kubernetesKind": "A.b"}]}`)
 	if got := Changes(from, to); len(got) > 0 {
 		t.Errorf("got %v, want no change", got)
+	}
+}
+
+func TestNames_AreAllInherited(t *testing.T) {
+	if got, want := inheritance.Names(), Names(); !slices.Equal(got, want) {
+		t.Errorf("inherited settings: got %v, want the compared settings %v", got, want)
 	}
 }

@@ -1418,7 +1418,13 @@ type Account struct {
 	// One fingerprint of the cluster that an operator allows the account to move to. Set by the bridge.
 	ApprovedCluster string `protobuf:"bytes,25,opt,name=approved_cluster,json=approvedCluster,proto3" json:"approved_cluster,omitempty"`
 	// The cluster that the account left without approval, until an operator confirms the move. Set by the bridge.
-	MovedFrom     []string `protobuf:"bytes,26,rep,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
+	MovedFrom []string `protobuf:"bytes,26,rep,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
+	// The settings that the agent configuration does not set, by their names in that configuration. They take their
+	// values from inherited. Empty for a dynamic account, and for agents of 0.6.0 and earlier.
+	UnsetSettings []string `protobuf:"bytes,27,rep,name=unset_settings,json=unsetSettings,proto3" json:"unset_settings,omitempty"`
+	// The settings that the built-in account had when it moved to the agent. The fields above already include them.
+	// The agent repeats the last AccountVerdict.inherited here, for a bridge that has not stored it.
+	Inherited     *Account `protobuf:"bytes,28,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1631,6 +1637,20 @@ func (x *Account) GetApprovedCluster() string {
 func (x *Account) GetMovedFrom() []string {
 	if x != nil {
 		return x.MovedFrom
+	}
+	return nil
+}
+
+func (x *Account) GetUnsetSettings() []string {
+	if x != nil {
+		return x.UnsetSettings
+	}
+	return nil
+}
+
+func (x *Account) GetInherited() *Account {
+	if x != nil {
+		return x.Inherited
 	}
 	return nil
 }
@@ -3109,7 +3129,10 @@ type AccountVerdict struct {
 	// The cache settings for an accepted account, from the bridge configuration.
 	Cache *CachePolicy `protobuf:"bytes,5,opt,name=cache,proto3" json:"cache,omitempty"`
 	// The account's other settings, from the bridge configuration.
-	Settings      *AccountSettings `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
+	Settings *AccountSettings `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
+	// The values of an accepted account's Account.unset_settings. The agent applies them before it runs an operation or
+	// a watch. If this field is unset, the agent keeps the values that it has.
+	Inherited     *Account `protobuf:"bytes,7,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3182,6 +3205,13 @@ func (x *AccountVerdict) GetCache() *CachePolicy {
 func (x *AccountVerdict) GetSettings() *AccountSettings {
 	if x != nil {
 		return x.Settings
+	}
+	return nil
+}
+
+func (x *AccountVerdict) GetInherited() *Account {
+	if x != nil {
+		return x.Inherited
 	}
 	return nil
 }
@@ -3890,7 +3920,9 @@ type HandoverCheck struct {
 	// The access to review.
 	Access []*Access `protobuf:"bytes,5,rep,name=access,proto3" json:"access,omitempty"`
 	// The resources whose last applied manifests the agent reads and dry-runs.
-	Resources     []*DeployedResource `protobuf:"bytes,6,rep,name=resources,proto3" json:"resources,omitempty"`
+	Resources []*DeployedResource `protobuf:"bytes,6,rep,name=resources,proto3" json:"resources,omitempty"`
+	// The settings that the account would inherit. The agent applies them to this check only.
+	Inherited     *Account `protobuf:"bytes,7,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3963,6 +3995,13 @@ func (x *HandoverCheck) GetAccess() []*Access {
 func (x *HandoverCheck) GetResources() []*DeployedResource {
 	if x != nil {
 		return x.Resources
+	}
+	return nil
+}
+
+func (x *HandoverCheck) GetInherited() *Account {
+	if x != nil {
+		return x.Inherited
 	}
 	return nil
 }
@@ -8302,7 +8341,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06Resume\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04anew\x18\x03 \x01(\bR\x04anew\"\x8e\n" +
+	"\x04anew\x18\x03 \x01(\bR\x04anew\"\xee\n" +
 	"\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
@@ -8335,7 +8374,9 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x12cluster_unverified\x18\x18 \x01(\bR\x11clusterUnverified\x12)\n" +
 	"\x10approved_cluster\x18\x19 \x01(\tR\x0fapprovedCluster\x12\x1d\n" +
 	"\n" +
-	"moved_from\x18\x1a \x03(\tR\tmovedFrom\x1aW\n" +
+	"moved_from\x18\x1a \x03(\tR\tmovedFrom\x12%\n" +
+	"\x0eunset_settings\x18\x1b \x03(\tR\runsetSettings\x127\n" +
+	"\tinherited\x18\x1c \x01(\v2\x19.fairlead.link.v1.AccountR\tinherited\x1aW\n" +
 	"\x10PermissionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
 	"\x05value\x18\x02 \x01(\v2\x17.fairlead.link.v1.RolesR\x05value:\x028\x01\x1a9\n" +
@@ -8471,14 +8512,15 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x13maximum_frame_bytes\x18\r \x01(\rR\x11maximumFrameBytes\x12%\n" +
 	"\x0eoverseen_types\x18\x0e \x03(\tR\roverseenTypes\x126\n" +
 	"\x17accepts_problem_reports\x18\x0f \x01(\bR\x15acceptsProblemReports\x12*\n" +
-	"\x11audit_interval_ms\x18\x10 \x01(\rR\x0fauditIntervalMs\"\xec\x01\n" +
+	"\x11audit_interval_ms\x18\x10 \x01(\rR\x0fauditIntervalMs\"\xa5\x02\n" +
 	"\x0eAccountVerdict\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\bR\baccepted\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
 	"\aremoved\x18\x04 \x01(\bR\aremoved\x123\n" +
 	"\x05cache\x18\x05 \x01(\v2\x1d.fairlead.link.v1.CachePolicyR\x05cache\x12=\n" +
-	"\bsettings\x18\x06 \x01(\v2!.fairlead.link.v1.AccountSettingsR\bsettings\"\xc3\x02\n" +
+	"\bsettings\x18\x06 \x01(\v2!.fairlead.link.v1.AccountSettingsR\bsettings\x127\n" +
+	"\tinherited\x18\a \x01(\v2\x19.fairlead.link.v1.AccountR\tinherited\"\xc3\x02\n" +
 	"\x0fAccountSettings\x12\x1b\n" +
 	"\tlog_level\x18\x01 \x01(\tR\blogLevel\x12!\n" +
 	"\frequest_rate\x18\x02 \x01(\rR\vrequestRate\x12#\n" +
@@ -8535,7 +8577,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x129\n" +
 	"\bfailures\x18\x03 \x03(\v2\x1d.fairlead.link.v1.ListFailureR\bfailures\x12#\n" +
 	"\rchanged_types\x18\x04 \x03(\tR\fchangedTypes\x12)\n" +
-	"\x10incomplete_types\x18\x05 \x03(\tR\x0fincompleteTypes\"\xfe\x01\n" +
+	"\x10incomplete_types\x18\x05 \x03(\tR\x0fincompleteTypes\"\xb7\x02\n" +
 	"\rHandoverCheck\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1d\n" +
@@ -8543,7 +8585,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x120\n" +
 	"\x06assign\x18\x04 \x01(\v2\x18.fairlead.link.v1.AssignR\x06assign\x120\n" +
 	"\x06access\x18\x05 \x03(\v2\x18.fairlead.link.v1.AccessR\x06access\x12@\n" +
-	"\tresources\x18\x06 \x03(\v2\".fairlead.link.v1.DeployedResourceR\tresources\"\xe9\x01\n" +
+	"\tresources\x18\x06 \x03(\v2\".fairlead.link.v1.DeployedResourceR\tresources\x127\n" +
+	"\tinherited\x18\a \x01(\v2\x19.fairlead.link.v1.AccountR\tinherited\"\xe9\x01\n" +
 	"\x13HandoverCheckResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12;\n" +
@@ -9062,94 +9105,97 @@ var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	17,  // 31: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
 	14,  // 32: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
 	96,  // 33: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
-	13,  // 34: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
-	16,  // 35: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	24,  // 36: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
-	25,  // 37: fairlead.link.v1.Facts.cache_problems:type_name -> fairlead.link.v1.CacheProblem
-	20,  // 38: fairlead.link.v1.Facts.access:type_name -> fairlead.link.v1.AccessReport
-	22,  // 39: fairlead.link.v1.Facts.short_sessions:type_name -> fairlead.link.v1.ShortSessions
-	23,  // 40: fairlead.link.v1.Facts.blocked_change:type_name -> fairlead.link.v1.BlockedChange
-	21,  // 41: fairlead.link.v1.AccessReport.scopes:type_name -> fairlead.link.v1.AccessScope
-	58,  // 42: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
-	58,  // 43: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	11,  // 44: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
-	30,  // 45: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
-	0,   // 46: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
-	97,  // 47: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
-	36,  // 48: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	35,  // 49: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	17,  // 50: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	58,  // 51: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	24,  // 52: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
-	37,  // 53: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
-	46,  // 54: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
-	47,  // 55: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
-	13,  // 56: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
-	46,  // 57: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
-	48,  // 58: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
-	1,   // 59: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
-	46,  // 60: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
-	2,   // 61: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	53,  // 62: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	59,  // 63: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	60,  // 64: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	54,  // 65: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	56,  // 66: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	55,  // 67: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	57,  // 68: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	57,  // 69: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	55,  // 70: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	55,  // 71: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	55,  // 72: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	58,  // 73: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	58,  // 74: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	61,  // 75: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	63,  // 76: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	64,  // 77: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	65,  // 78: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	67,  // 79: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	68,  // 80: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	66,  // 81: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
-	58,  // 82: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	59,  // 83: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
-	58,  // 84: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	58,  // 85: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	70,  // 86: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	71,  // 87: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	72,  // 88: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	79,  // 89: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	74,  // 90: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	75,  // 91: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	3,   // 92: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	78,  // 93: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	77,  // 94: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	76,  // 95: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	4,   // 96: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	5,   // 97: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	82,  // 98: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	83,  // 99: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	84,  // 100: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	85,  // 101: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	86,  // 102: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	87,  // 103: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	88,  // 104: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	89,  // 105: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	90,  // 106: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	91,  // 107: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	92,  // 108: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	93,  // 109: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	93,  // 110: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	93,  // 111: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	94,  // 112: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	80,  // 113: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	81,  // 114: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	79,  // 115: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	15,  // 116: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	117, // [117:117] is the sub-list for method output_type
-	117, // [117:117] is the sub-list for method input_type
-	117, // [117:117] is the sub-list for extension type_name
-	117, // [117:117] is the sub-list for extension extendee
-	0,   // [0:117] is the sub-list for field type_name
+	13,  // 34: fairlead.link.v1.Account.inherited:type_name -> fairlead.link.v1.Account
+	13,  // 35: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
+	16,  // 36: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	24,  // 37: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
+	25,  // 38: fairlead.link.v1.Facts.cache_problems:type_name -> fairlead.link.v1.CacheProblem
+	20,  // 39: fairlead.link.v1.Facts.access:type_name -> fairlead.link.v1.AccessReport
+	22,  // 40: fairlead.link.v1.Facts.short_sessions:type_name -> fairlead.link.v1.ShortSessions
+	23,  // 41: fairlead.link.v1.Facts.blocked_change:type_name -> fairlead.link.v1.BlockedChange
+	21,  // 42: fairlead.link.v1.AccessReport.scopes:type_name -> fairlead.link.v1.AccessScope
+	58,  // 43: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
+	58,  // 44: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
+	11,  // 45: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
+	30,  // 46: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
+	0,   // 47: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
+	97,  // 48: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
+	36,  // 49: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	35,  // 50: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	13,  // 51: fairlead.link.v1.AccountVerdict.inherited:type_name -> fairlead.link.v1.Account
+	17,  // 52: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	58,  // 53: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	24,  // 54: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
+	37,  // 55: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
+	46,  // 56: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
+	47,  // 57: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
+	13,  // 58: fairlead.link.v1.HandoverCheck.inherited:type_name -> fairlead.link.v1.Account
+	13,  // 59: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
+	46,  // 60: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
+	48,  // 61: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
+	1,   // 62: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
+	46,  // 63: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
+	2,   // 64: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	53,  // 65: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	59,  // 66: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	60,  // 67: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	54,  // 68: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	56,  // 69: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	55,  // 70: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	57,  // 71: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	57,  // 72: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	55,  // 73: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	55,  // 74: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	55,  // 75: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	58,  // 76: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	58,  // 77: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	61,  // 78: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	63,  // 79: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	64,  // 80: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	65,  // 81: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	67,  // 82: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	68,  // 83: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	66,  // 84: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
+	58,  // 85: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	59,  // 86: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
+	58,  // 87: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	58,  // 88: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	70,  // 89: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	71,  // 90: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	72,  // 91: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	79,  // 92: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	74,  // 93: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	75,  // 94: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	3,   // 95: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	78,  // 96: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	77,  // 97: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	76,  // 98: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	4,   // 99: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	5,   // 100: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	82,  // 101: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	83,  // 102: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	84,  // 103: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	85,  // 104: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	86,  // 105: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	87,  // 106: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	88,  // 107: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	89,  // 108: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	90,  // 109: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	91,  // 110: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	92,  // 111: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	93,  // 112: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	93,  // 113: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	93,  // 114: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	94,  // 115: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	80,  // 116: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	81,  // 117: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	79,  // 118: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	15,  // 119: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	120, // [120:120] is the sub-list for method output_type
+	120, // [120:120] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
