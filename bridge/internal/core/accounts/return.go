@@ -67,6 +67,21 @@ func (r *Registry) ReturnedOrUnlistedAccounts() map[string]time.Time {
 	return names
 }
 
+// Returning returns the returns that are not complete, by account. An account in PhaseSweeping has left the registry,
+// and waits for Clouddriver's first poll. Since is the start of the phase. Returning reads only memory.
+func (r *Registry) Returning() map[string]store.AccountReturn {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	returning := map[string]store.AccountReturn{}
+	for name, ret := range r.returns {
+		isWaitingForPoll := ret.AwaitsFirstPoll() && r.accounts[name] == nil // An agent may have the account again.
+		if ret.IsPending() || isWaitingForPoll {
+			returning[name] = ret
+		}
+	}
+	return returning
+}
+
 func (r *Registry) returnOf(name string) store.AccountReturn {
 	r.mu.Lock()
 	defer r.mu.Unlock()

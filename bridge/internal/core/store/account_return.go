@@ -62,6 +62,11 @@ type AccountReturn struct {
 // IsPending reports whether the account's agents still run its operations.
 func (r AccountReturn) IsPending() bool { return r.Phase == PhasePreparing || r.IsUnlisted() }
 
+// AwaitsFirstPoll reports whether Clouddriver uses the built-in account, and is not known to have polled it.
+func (r AccountReturn) AwaitsFirstPoll() bool {
+	return r.Phase == PhaseSweeping && r.Outcome == ReturnConfirmed
+}
+
 // IsUnlisted reports whether the account is in the registry, but not in Clouddriver's list.
 func (r AccountReturn) IsUnlisted() bool {
 	return r.Phase == PhaseSwitching || r.Phase == PhaseDraining
