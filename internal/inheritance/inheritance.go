@@ -16,6 +16,17 @@ import (
 // Names returns the sorted names of the settings that an account can inherit, as in the agent configuration.
 func Names() []string { return slices.Sorted(maps.Keys(setters(nil, nil))) }
 
+// Keys returns the keys of an account in the agent configuration that set the named setting.
+func Keys(name string) []string {
+	switch name {
+	case "permissions":
+		return []string{name, "requiredGroupMembership"}
+	case "customResources":
+		return []string{name, "customResourceDefinitions"}
+	}
+	return []string{name}
+}
+
 // Alternative returns the setting that is mutually exclusive with the named one, or "".
 func Alternative(name string) string {
 	switch name {

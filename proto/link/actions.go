@@ -67,6 +67,8 @@ type StartHandoverCheck struct{ Check *linkv1.HandoverCheck }
 type Configure struct {
 	Account  string
 	Settings *linkv1.AccountSettings
+	// Inherited holds the values of the account's unset settings. If it is nil, the account keeps its values.
+	Inherited *linkv1.Account
 }
 
 // CacheBy passes an account's cache policy, which selects the kinds to cache, from the bridge configuration to the host

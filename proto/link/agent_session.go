@@ -184,7 +184,7 @@ func (a *Agent) receiveAccountDecision(v *linkv1.AccountVerdict) {
 			settings = &linkv1.AccountSettings{}
 		}
 		a.operations.setAccountLimit(a.now, acc.name, int(settings.GetOperationsAtOnce()))
-		a.emit(Configure{Account: acc.name, Settings: settings})
+		a.emit(Configure{Account: acc.name, Settings: settings, Inherited: v.GetInherited()})
 		acc.setCachePolicy(a, policy) // This starts the watches, which need the bound cluster from the settings.
 		a.emit(Note{What: NoteAccepted, Account: acc.name})
 		return

@@ -69,6 +69,11 @@ type Account struct {
 	RawResources *linkv1.RawResources `yaml:"-"`
 	// Labels are matched against the label selectors of account groups.
 	Labels map[string]string
+
+	// UnsetSettings names the settings that the file leaves unset. Inherited is the account from which Inherit has
+	// taken their values, or nil. A dynamic account has neither.
+	UnsetSettings []string        `yaml:"-"`
+	Inherited     *linkv1.Account `yaml:"-"`
 }
 
 // CustomKind is a custom resource that an account may use.
@@ -89,6 +94,7 @@ func (a Account) Link() *linkv1.Account {
 		RequiredGroupMembership: a.RequiredGroupMembership, CachingPolicies: a.CachingPolicies,
 		CacheAllApplicationRelationships: a.CacheAllApplicationRelationships, Dynamic: a.Revision,
 		RawResources: a.RawResources, Labels: a.Labels, DefaultNamespace: a.DefaultNamespace,
+		UnsetSettings: a.UnsetSettings, Inherited: a.Inherited,
 	}
 	for _, c := range a.CustomKinds {
 		if !slices.ContainsFunc(
@@ -117,6 +123,8 @@ var (
 
 func (a *Account) validate() error {
 	return errors.Join(
+		a.validateCustomResources(),
+		a.validateCachingPolicies(),
 		a.validateName(),
 		a.validateCredentials(),
 		validateMutuallyExclusive("namespaces", a.Namespaces, "omitNamespaces", a.OmitNamespaces),
@@ -144,6 +152,27 @@ func (a *Account) validateName() error {
 		return fmt.Errorf("name: %w", err)
 	}
 	return nil
+}
+
+func (a *Account) validateCustomResources() error {
+	var errs []error
+	for i, r := range a.CustomResources {
+		if !kindPattern.MatchString(r.GetKubernetesKind()) {
+			errs = append(errs, fmt.Errorf("customResources[%d].kubernetesKind: invalid value %q: must be a kind "+
+				`with its API group, such as "CronTab.stable.example.com"`, i, r.GetKubernetesKind()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (a *Account) validateCachingPolicies() error {
+	var errs []error
+	for i, p := range a.CachingPolicies {
+		if p.GetKubernetesKind() == "" {
+			errs = append(errs, fmt.Errorf("cachingPolicies[%d].kubernetesKind is required", i))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func (a *Account) validateNamespaced() error {

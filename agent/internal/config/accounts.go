@@ -51,6 +51,7 @@ func (b *builder) buildAccounts(nodes []*yaml.Node) {
 		c := &candidate{where: fmt.Sprintf("%s:%d", b.accountSourceFiles[n], n.Line), errs: b.accountProblems[n]}
 		account, err := decodeAccount(n)
 		c.account = account
+		c.account.UnsetSettings = findUnsetSettings(n)
 		if err != nil {
 			for _, e := range flattenErrors(err) {
 				c.errs = append(c.errs, b.withPosition(n, e))
@@ -198,26 +199,13 @@ func decodeAccount(n *yaml.Node) (Account, error) {
 		}
 		a.CustomKinds = append(a.CustomKinds, kind)
 	}
-	for i, c := range d.CustomResources {
-		if !kindPattern.MatchString(c.KubernetesKind) {
-			errs = append(
-				errs,
-				fmt.Errorf(
-					`customResources[%d].kubernetesKind: invalid value %q: must be a kind with its API group, such as "CronTab.stable.example.com"`,
-					i,
-					c.KubernetesKind,
-				),
-			)
-		}
+	for _, c := range d.CustomResources {
 		a.CustomResources = append(a.CustomResources, &linkv1.CustomResource{
 			KubernetesKind: c.KubernetesKind, SpinnakerKind: c.SpinnakerKind, DeployPriority: c.DeployPriority,
 			Versioned: c.Versioned, Namespaced: c.Namespaced == nil || *c.Namespaced,
 		})
 	}
-	for i, c := range d.CachingPolicies {
-		if c.KubernetesKind == "" {
-			errs = append(errs, fmt.Errorf("cachingPolicies[%d].kubernetesKind is required", i))
-		}
+	for _, c := range d.CachingPolicies {
 		a.CachingPolicies = append(
 			a.CachingPolicies,
 			&linkv1.CachingPolicy{KubernetesKind: c.KubernetesKind, MaxEntriesPerAgent: c.MaxEntriesPerAgent},

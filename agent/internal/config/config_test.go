@@ -152,7 +152,8 @@ zoneId: zone
 		`{"kubernetes_kind":"CronTab.stable.example.com","spinnaker_kind":"serverGroups","deploy_priority":"50","versioned":true},` +
 		`{"kubernetes_kind":"Foo.example.com","namespaced":true},{"kubernetes_kind":"Bar.example.com"}],"only_spinnaker_managed":true,"metrics":true,"debug":true,` +
 		`"naming_strategy":"kubernetesAnnotations","permissions":{"READ":{"roles":["ops"]},"WRITE":{"roles":["ops","dev"]}},"required_group_membership":["g"],` +
-		`"caching_policies":[{"kubernetes_kind":"pod","max_entries_per_agent":7}],"cache_all_application_relationships":true}`
+		`"caching_policies":[{"kubernetes_kind":"pod","max_entries_per_agent":7}],"cache_all_application_relationships":true,` +
+		`"unset_settings":["defaultNamespace","kinds","omitNamespaces","rawResourcesEndpointConfig"]}`
 	if diff := cmp.Diff(account, string(declared)); diff != "" {
 		t.Error(diff)
 	}

@@ -81,7 +81,7 @@ func isEmptyCollection(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode && 
 func addPermission(permissions map[string][]string, name, value *yaml.Node) error {
 	authorization := strings.ToUpper(strings.TrimSpace(name.Value))
 	if !slices.Contains(fiatAuthorizations, authorization) {
-		return fmt.Errorf("permissions: invalid permission %q: must be one of %s", name.Value, strings.Join(fiatAuthorizations, ", "))
+		return invalidPermissionError(name.Value)
 	}
 	if _, duplicate := permissions[authorization]; duplicate {
 		return fmt.Errorf("permissions.%s is set twice; combine the roles into one list", authorization)
@@ -104,6 +104,11 @@ func addPermission(permissions map[string][]string, name, value *yaml.Node) erro
 	}
 	permissions[authorization] = roles
 	return nil
+}
+
+func invalidPermissionError(name string) error {
+	return fmt.Errorf("permissions: invalid permission %q: must be one of %s", name,
+		strings.Join(fiatAuthorizations, ", "))
 }
 
 func parseRole(n *yaml.Node) (string, error) {

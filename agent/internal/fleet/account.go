@@ -18,7 +18,12 @@ import (
 
 // managedAccount is the runtime state of one account.
 type managedAccount struct {
-	config              config.Account
+	// configured is the account as its configuration defines it. config is the version in effect, which includes the
+	// settings from inherited unless inheritError is set.
+	configured, config config.Account
+	// inherited is the last AccountVerdict.inherited that was not nil.
+	inherited           *linkv1.Account
+	inheritError        error
 	credentialRefresher *credentials.Refresher
 	// cancelRefresh stops the credential refresh loop.
 	cancelRefresh context.CancelFunc
@@ -49,7 +54,7 @@ func (f *Fleet) newManagedAccount(account config.Account) *managedAccount {
 		Server: account.Server, Insecure: account.Insecure}
 	level := &accountLogLevel{}
 	log := level.wrap(f.log)
-	m := &managedAccount{config: account, logLevel: level, log: log}
+	m := &managedAccount{configured: account, config: account, logLevel: level, log: log}
 	m.credentialRefresher = credentials.New(account.Name, spec, credentials.Options{
 		Policy:          credentials.Policy{AllowedExecPlugins: f.settings.execPlugins, Cloud: f.cloudClient},
 		SecretReader:    f.secretReader,
@@ -172,10 +177,13 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 	m.sessionAccount = &session.Account{
 		Inventory: cats.NewInventory(a.Name, cats.Options{OnlySpinnakerManaged: a.OnlySpinnakerManaged,
 			AllApplicationRelationships: a.CacheAllApplicationRelationships}),
-		Cluster:       c,
-		Executor:      m.executor,
-		Log:           m.log,
-		ApplySettings: func(settings *linkv1.AccountSettings) { f.applyBridgeSettings(a.Name, settings) },
+		Cluster:  c,
+		Executor: m.executor,
+		Log:      m.log,
+		ApplySettings: func(settings *linkv1.AccountSettings, inherited *linkv1.Account) error {
+			f.applyBridgeSettings(a.Name, settings)
+			return f.applyInherited(a, inherited)
+		},
 	}
 	m.updateDeclaration()
 }

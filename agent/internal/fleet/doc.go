@@ -7,6 +7,7 @@
 //   - An invalid configuration or unusable credentials leave an account served as before, with its problem reported.
 //   - An account is removed from Clouddriver only when a valid configuration no longer contains it.
 //   - Dynamic accounts are kept in memory only, and a configured account with the same name takes precedence.
+//   - An account runs operations and caches resources only with the inherited settings of the bridge's last verdict.
 //   - Every goroutine ends before Run returns.
 //
 // New credentials for the same API server create a new transport. Requests use it immediately, and watches on the old

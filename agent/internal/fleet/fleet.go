@@ -152,7 +152,7 @@ func (f *Fleet) reconcile(ctx context.Context, cfg *config.Config) {
 	needCredentials := f.updateAccounts(cfg)
 	f.mu.Unlock()
 	for _, m := range needCredentials {
-		if m.config.KubeconfigSecret == nil {
+		if m.configured.KubeconfigSecret == nil {
 			if access, changed := m.credentialRefresher.Refresh(ctx); changed {
 				f.applyCredentials(m, access)
 			}
@@ -179,12 +179,13 @@ func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAc
 	next := make(map[string]*managedAccount, len(cfg.Accounts)+len(f.dynamicAccounts))
 	for _, account := range f.desiredAccounts(cfg) {
 		m := f.accounts[account.Name]
-		if m == nil || settingsChanged || !sameCredentialSource(m.config, account) || vaultChanged &&
+		if m == nil || settingsChanged || !sameCredentialSource(m.configured, account) || vaultChanged &&
 			account.KubeconfigSecret != nil {
 			m = f.replaceAccount(m, account)
 			needCredentials = append(needCredentials, m)
 		} else {
-			f.updateAccount(m, account)
+			m.configured = account
+			f.updateAccount(m)
 		}
 		if m.sessionAccount != nil {
 			m.updateDeclaration()
@@ -214,16 +215,19 @@ func (f *Fleet) replaceAccount(previous *managedAccount, account config.Account)
 			previous.previousClusterID, previous.bridgeSettings
 		m.clusterStale = previous.cluster != nil
 		m.logLevel.set(m.bridgeSettings.GetLogLevel())
+		m.config = previous.config
+		m.inherited = previous.inherited
+		f.completeConfig(m)
 	}
 	return m
 }
 
 // updateAccount applies an account's new settings, and restarts its watches only if the watch settings changed. The
 // caller must hold f.mu.
-func (f *Fleet) updateAccount(m *managedAccount, account config.Account) {
-	same := sameWatchSettings(m.config, account)
-	m.config = account
-	if same {
+func (f *Fleet) updateAccount(m *managedAccount) {
+	previous := m.config
+	f.completeConfig(m)
+	if sameWatchSettings(previous, m.config) {
 		return
 	}
 	if access, _ := m.credentialRefresher.Current(); access != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/execute"
+	"github.com/fairlead/fairlead/internal/inheritance"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -27,7 +28,7 @@ type checkTarget struct {
 // changes neither the cluster nor the list of served accounts.
 func (f *Fleet) CheckHandover(ctx context.Context, check *linkv1.HandoverCheck) (*linkv1.HandoverCheckResult, error) {
 	if check.GetAssign() == nil {
-		target, err := f.findCheckTarget(check.GetAccount())
+		target, err := f.findCheckTarget(check.GetAccount(), check.GetInherited())
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +43,9 @@ func (f *Fleet) CheckHandover(ctx context.Context, check *linkv1.HandoverCheck) 
 	return target.run(ctx, check)
 }
 
-func (f *Fleet) findCheckTarget(name string) (*checkTarget, error) {
+// findCheckTarget returns a configured account, or an error if it cannot inherit the given settings. The target needs
+// none of those settings, because access reviews and dry runs specify their own namespaces and kinds.
+func (f *Fleet) findCheckTarget(name string, inherited *linkv1.Account) (*checkTarget, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if problem := f.rejectedAccounts[name]; problem != "" {
@@ -54,6 +57,9 @@ func (f *Fleet) findCheckTarget(name string) (*checkTarget, error) {
 	}
 	if m.executor == nil {
 		return nil, fmt.Errorf("the agent has not loaded the account: %s", f.describeProblems(m))
+	}
+	if _, err := m.configured.Inherit(inherited); err != nil {
+		return nil, err
 	}
 	return &checkTarget{account: m.config, cluster: m.cluster, executor: m.executor}, nil
 }
@@ -89,7 +95,7 @@ func (t *checkTarget) run(ctx context.Context, check *linkv1.HandoverCheck) (*li
 		return nil, err
 	}
 	return &linkv1.HandoverCheckResult{
-		Declaration: newDeclaration(t.account, t.cluster),
+		Declaration: inheritance.Apply(newDeclaration(t.account, t.cluster), check.GetInherited()),
 		Denied:      denied,
 		DryRuns:     t.dryRunAll(ctx, check.GetResources()),
 	}, nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -51,7 +52,7 @@ func TestFleet_KeepsBridgeSettingsAcrossRestart(t *testing.T) {
 	p.mu.Lock()
 	served := p.served["prod"]
 	p.mu.Unlock()
-	served.ApplySettings(&linkv1.AccountSettings{LogLevel: "debug"})
+	must.NoError(t, served.ApplySettings(&linkv1.AccountSettings{LogLevel: "debug"}, nil))
 	if p.records()["prod"] != before {
 		t.Error("the account was restarted")
 	}
@@ -71,7 +72,7 @@ func TestFleet_KeepsBridgeSettingsAcrossRestart(t *testing.T) {
 	p.mu.Lock()
 	served = p.served["prod"]
 	p.mu.Unlock()
-	served.ApplySettings(&linkv1.AccountSettings{})
+	must.NoError(t, served.ApplySettings(&linkv1.AccountSettings{}, nil))
 	if level() {
 		t.Error("the level remains after the bridge cleared it")
 	}

@@ -62,7 +62,7 @@ func (f *Fleet) problems(now time.Time) (list []*linkv1.Problem) {
 
 // problemCode returns the reason code for the result of describeProblems. The caller must hold f.mu.
 func (f *Fleet) problemCode(m *managedAccount) reasoncode.Code {
-	if f.rejectedAccounts[m.config.Name] != "" {
+	if f.rejectedAccounts[m.config.Name] != "" || m.inheritError != nil {
 		return reasoncode.InvalidConfiguration
 	}
 	return cmp.Or(m.credentialRefresher.ProblemCode(), reasoncode.InvalidConfiguration)

@@ -48,6 +48,9 @@ func (f *Fleet) describeProblems(m *managedAccount) string {
 	if p := f.rejectedAccounts[m.config.Name]; p != "" {
 		problems = append(problems, "the account's configuration was not applied: "+p)
 	}
+	if m.inheritError != nil {
+		problems = append(problems, m.inheritError.Error())
+	}
 	if _, p := m.credentialRefresher.Current(); p != "" {
 		problems = append(problems, p)
 	}

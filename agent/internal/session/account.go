@@ -31,6 +31,11 @@ type accountSink struct {
 	standby       standbyState
 	// hasSettings is true if the bridge has accepted the account, and its settings are in effect.
 	hasSettings bool
+	// settingsError is why the settings of the last verdict are not in effect, or nil.
+	settingsError error
+	// holdsClusterInfo is set until a verdict shows that the account does not restart with inherited settings. Without
+	// them, the cluster can report namespaces and problems that the account does not have.
+	holdsClusterInfo bool
 	// relist is the relist that the bridge is waiting for, or nil.
 	relist *relistState
 	// hasWatchedKinds is set once the cluster has called SetWatchedKinds.

@@ -68,6 +68,8 @@ func (s *Session) buildAccounts(accounts []Account) (map[string]*accountSink, []
 			name:         name,
 			syncedKinds:  map[cats.Type]bool{},
 			droppedKinds: map[cats.Type]bool{},
+
+			holdsClusterInfo: len(a.Declaration.GetUnsetSettings()) > 0,
 		}
 		served = append(served, link.Served{Account: a.Declaration, Records: catslink.Records{Inventory: a.Inventory}})
 	}

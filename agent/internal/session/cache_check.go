@@ -163,7 +163,7 @@ func hasSameCodes(a, b []*linkv1.CacheProblem) bool {
 // sendClusterInfo queues the cluster's last report with the cache problems. The caller holds Session.mu.
 func (a *accountSink) sendClusterInfo() {
 	facts := a.clusterInfo
-	if facts == nil {
+	if facts == nil || a.holdsClusterInfo {
 		return
 	}
 	if len(a.cacheCheck.reported) > 0 {

@@ -127,10 +127,7 @@ func (s *Session) handleEvent(n link.Note) {
 	log := s.accountLogger(n.Account).With("account", n.Account)
 	switch n.What {
 	case link.NoteAccepted:
-		s.startupGate.recordVerdict(&linkv1.AccountVerdict{Account: n.Account, Accepted: true})
-		s.mu.Lock()
-		delete(s.state.RejectedAccounts, n.Account)
-		s.mu.Unlock()
+		s.recordAcceptance(n.Account)
 	case link.NoteRefused:
 		s.startupGate.recordVerdict(&linkv1.AccountVerdict{Account: n.Account, Reason: n.Reason})
 		s.mu.Lock()

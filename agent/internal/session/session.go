@@ -26,8 +26,9 @@ type Account struct {
 	Inventory   *cats.Inventory
 	Cluster     Cluster
 	Executor    Executor
-	// ApplySettings is called with the bridge's settings for the account. It may be nil.
-	ApplySettings func(*linkv1.AccountSettings)
+	// ApplySettings is called with the settings of each verdict that accepts the account. It may be nil. After an
+	// error, the account runs no operation and starts no watch. It returns ErrRestarting if the settings are valid.
+	ApplySettings func(settings *linkv1.AccountSettings, inherited *linkv1.Account) error
 	// Log is the account's logger. If it is nil, the session's logger is used.
 	Log *slog.Logger
 }
@@ -398,14 +399,7 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 			r.cancel()
 		}
 	case link.CacheBy:
-		if a := s.lookupAccount(act.Account); a != nil {
-			if act.Policy.GetPostgresql() {
-				s.mu.Lock()
-				a.Inventory.SetDialect(cats.PostgreSQL)
-				s.mu.Unlock()
-			}
-			a.Cluster.SetCachePolicy(act.Policy)
-		}
+		s.applyCachePolicy(act)
 	case link.Configure:
 		s.applySettings(act)
 	case link.Committed:

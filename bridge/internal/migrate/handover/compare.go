@@ -50,6 +50,8 @@ type comparer struct {
 	// applyPolicy returns a declaration as the registry would store it.
 	applyPolicy func(*linkv1.Account) *linkv1.Account
 	approved    []string
+	// isBuiltIn is true if the owner is the built-in account, from which a waiting agent inherits its unset settings.
+	isBuiltIn bool
 
 	// account is nil if the owner's settings are unknown.
 	account      *linkv1.Account
@@ -85,7 +87,7 @@ func (p *comparer) compare(ctx context.Context, candidate Candidate) (c *Compari
 		c.add(SubjectUnchecked, err.Error(), retryFix)
 		return c, false
 	}
-	declared := p.applyPolicy(result.GetDeclaration())
+	declared := p.applyPolicy(inherit.Apply(result.GetDeclaration(), p.inherited()))
 	c.match.Cluster = declared.GetCluster()
 	if p.account == nil {
 		return c, true
@@ -93,7 +95,7 @@ func (p *comparer) compare(ctx context.Context, candidate Candidate) (c *Compari
 
 	for _, change := range inherit.Changes(p.account, declared) {
 		if p.records.comparesSetting(change.Setting) {
-			c.addSetting(p.owner, change)
+			c.addSetting(p.owner, change, declared)
 		}
 	}
 	c.Warnings = append(c.Warnings, p.warnings...)
@@ -295,6 +297,9 @@ func (p *comparer) send(ctx context.Context, candidate Candidate,
 	check *linkv1.HandoverCheck) (*linkv1.HandoverCheckResult, error) {
 	check.Account = p.name
 	check.Assign = candidate.Assign
+	if len(check.GetAccess())+len(check.GetResources()) > 0 {
+		check.Inherited = p.inherited() // The first check also reaches agents in other clusters.
+	}
 	result, err := p.check(ctx, candidate.Agent, check)
 	if err != nil {
 		return nil, err

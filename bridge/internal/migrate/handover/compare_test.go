@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,6 +22,7 @@ type fakeSide struct {
 	dryRun       *linkv1.DryRunResult
 	err, listErr error
 	gotResources int
+	gotInherited *linkv1.Account
 }
 
 func newFakeSide() *fakeSide {
@@ -48,7 +50,7 @@ func (f *fakeSide) Denied(_ context.Context, _ string, list []*linkv1.Access) ([
 }
 
 func compareFakes(t *testing.T, owner *fakeSide, approved []string, agents ...*fakeSide) *Comparison {
-	p := &comparer{name: "prod", owner: owner, approved: approved,
+	p := &comparer{name: "prod", owner: owner, approved: approved, isBuiltIn: true,
 		applyPolicy: func(a *linkv1.Account) *linkv1.Account { return a }}
 	byName := map[string]*fakeSide{}
 	var candidates []Candidate
@@ -60,6 +62,7 @@ func compareFakes(t *testing.T, owner *fakeSide, approved []string, agents ...*f
 	p.check = func(ctx context.Context, a store.Agent, c *linkv1.HandoverCheck) (*linkv1.HandoverCheckResult, error) {
 		agent := byName[a.Name]
 		agent.gotResources += len(c.GetResources())
+		agent.gotInherited = cmp.Or(c.GetInherited(), agent.gotInherited)
 		denied, err := agent.Denied(ctx, "", c.GetAccess())
 		return &linkv1.HandoverCheckResult{Declaration: agent.account, Denied: denied,
 			DryRuns: slices.Repeat([]*linkv1.DryRunResult{agent.dryRun}, len(c.GetResources()))}, err
@@ -127,8 +130,8 @@ func TestCompare_NeedsEveryAgentInTheCluster(t *testing.T) {
 	if c.IsBlocked() || !slices.Equal(c.match.Identities, []string{"b"}) {
 		t.Errorf("got %+v, want only agent b to match", c)
 	}
-	if elsewhere.gotResources > 0 {
-		t.Error("the agent in another cluster received the names of resources")
+	if elsewhere.gotResources > 0 || elsewhere.gotInherited != nil {
+		t.Error("the agent in another cluster received the names of resources, or the settings")
 	}
 
 	outdated := newFakeSide()

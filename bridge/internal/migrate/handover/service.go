@@ -84,6 +84,7 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 		records: r.Records, approved: r.Approved}
 	if p.owner == nil {
 		p.owner = s.opts.BuiltIn
+		p.isBuiltIn = true
 		p.approved = union(approval.Approved, r.Approved) // A stored approval covers only the built-in account.
 	}
 

@@ -66,6 +66,9 @@ func allSettings(a *linkv1.Account) map[string]any {
 	}
 }
 
+// Value returns one setting of an account in the format of Change.
+func Value(a *linkv1.Account, name string) string { return encode(allSettings(a)[name]) }
+
 // Change is a setting that differs between two accounts. The values are JSON, or empty for the default.
 type Change struct{ Setting, From, To string }
 
