@@ -36,8 +36,8 @@ func (d groupDefinitions) FindName(ctx context.Context, name string) (string, er
 // attachGroups creates the components that serve groups, and attaches them to the core.
 func attachGroups(c *core.Core) groupPart {
 	definitions := registry.New(c.Store, c.Policies.Groups, config.ParseGroup, func() {
+		c.Sessions.RecheckVerdicts()
 		c.Registry.NotifyChanged()
-		c.Sessions.ReevaluateRejectedAccounts() // A deleted group frees its name.
 	}, c.Log)
 	definitions.CheckBuiltInName = c.Registry.BuiltIn().CheckGroup
 	names := registry.NameIndex{Store: c.Store, ConfiguredSpecs: c.Policies.Groups}

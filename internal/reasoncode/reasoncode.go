@@ -77,6 +77,8 @@ const (
 	Disconnected Code = "Disconnected"
 	// DeclarationRejected means that the bridge rejected an agent's declaration of the account.
 	DeclarationRejected Code = "DeclarationRejected"
+	// WaitingForHandover means that an agent is connected, and a built-in account serves the name until it is moved.
+	WaitingForHandover Code = "WaitingForHandover"
 	// ServedByArmory means that the Armory Scale Agent still serves the account.
 	ServedByArmory Code = "ServedByArmory"
 	// Paused means that caching is paused, or a rollout waits for its pipeline.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/fiat"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
@@ -38,7 +39,7 @@ func (c *Core) newRegistry() *accounts.Registry {
 		RequireMoveApproval:   c.Config.Accounts.RequireMoveApproval,
 		IsRejected:            c.isRejected,
 		BridgeName:            c.Config.Name,
-		Limits: accounts.Limits{
+		Limits: decision.Limits{
 			MaxAccounts: c.Config.Accounts.Maximum, MaxAccountsPerIdentity: c.Config.Accounts.MaximumOfIdentity,
 			MaxBytes: c.Config.Accounts.MaximumBytes, MaxBytesPerIdentity: c.Config.Accounts.MaximumBytesOfIdentity,
 		},
@@ -46,7 +47,6 @@ func (c *Core) newRegistry() *accounts.Registry {
 		ClustersTable:     c.Store.Dialect().TableName(c.Config.Cache.TableNamespace, cats.Clusters, false),
 		IsPluginActive:    c.PluginCalls.IsPluginConnected,
 		// These functions call components that are created or attached later.
-		Reconsider: func() { c.Sessions.ReevaluateAccounts() },
 		FindGroup: func(ctx context.Context, name string) (string, error) {
 			return c.groups.FindName(ctx, name)
 		},

@@ -2,6 +2,7 @@ package accounts_test
 
 import (
 	"context"
+	"io"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
@@ -164,13 +166,16 @@ func TestAgentBinding_ReplacesOnlyDisconnectedAccount(t *testing.T) {
 
 	policy.set(replaceAfter)
 	rebuilt := func() *linkv1.Account { return &linkv1.Account{Cluster: clusterNamed("b")} }
-	if reason := agentWithKey("rebuilt").declare(t, peer, rebuilt()); !strings.Contains(reason, "Two agents") {
-		t.Errorf("got %q, want a rejection as a duplicate", reason)
+	rejection := verdictOn(t, peer, "rebuilt", agentWithKey("rebuilt"), nil,
+		&linkv1.Account{Name: "prod", Cluster: clusterNamed("b")})
+	if !strings.Contains(rejection.GetReason(), "Two agents") {
+		t.Errorf("got %q, want a rejection as a duplicate", rejection.GetReason())
 	}
 	r.Directory().RemoveSession("s1")
 	must.Eventually(t, time.Minute, "the waiting agent is due", func() bool {
 		must.NoError(t, peer.Directory().Refresh(t.Context()))
-		return peer.IsConflictResolved("prod", "rebuilt")
+		current, err := peer.DecideAgain(t.Context(), rejection)
+		return err == nil && current.IsReplacement && peer.IsOutdated(rejection)
 	})
 
 	// After an outage, the account's own agent must get the time to reconnect.
@@ -200,8 +205,8 @@ func TestAgentBinding_ReplacesOnlyDisconnectedAccount(t *testing.T) {
 
 // definedAccounts has a dynamic definition for every name.
 type definedAccounts struct {
-	isTeamOwned bool
-	labels      map[string]string
+	isTeamOwned, isDeleted bool
+	labels                 map[string]string
 	// unservable and servableErr are the results of CheckServable.
 	unservable               string
 	servableErr, describeErr error
@@ -214,8 +219,8 @@ func (d definedAccounts) CheckServable(context.Context, string) (string, error) 
 	return d.unservable, d.servableErr
 }
 
-func (d definedAccounts) Describe(string) (accounts.DynamicAccountInfo, error) {
-	return accounts.DynamicAccountInfo{Exists: true, IsTeamOwned: d.isTeamOwned, Labels: d.labels}, d.describeErr
+func (d definedAccounts) Describe(string) (decision.DynamicAccount, error) {
+	return decision.DynamicAccount{Exists: !d.isDeleted, IsTeamOwned: d.isTeamOwned, Labels: d.labels}, d.describeErr
 }
 
 func TestAgentBinding_LimitsRemoval(t *testing.T) {
@@ -243,24 +248,30 @@ func TestAgentBinding_LimitsRemoval(t *testing.T) {
 func TestAgentBinding_ProtectsNameOfUnassignedDynamicAccount(t *testing.T) {
 	t.Parallel()
 	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
-	declareDefinedName := func() string {
-		verdicts, err := r.Declare(t.Context(), testAgent, agentWithKey("edge"), definedAccounts{},
-			[]*linkv1.Account{{Name: "prod", Cluster: clusterNamed("a")}})
-		must.NoError(t, err)
-		return verdicts[0].GetReason()
+	definitions := &definedAccounts{}
+	declareDefinedName := func() accounts.Verdict {
+		declared := &linkv1.Account{Name: "prod", Cluster: clusterNamed("a")}
+		return verdictOn(t, r, "edge", agentWithKey("edge"), definitions, declared)
 	}
-	if reason := declareDefinedName(); !strings.Contains(reason, "dynamic account") {
-		t.Errorf("got %q, want a rejection", reason)
+	rejection := declareDefinedName()
+	if !strings.Contains(rejection.GetReason(), "dynamic account") {
+		t.Errorf("got %q, want a rejection", rejection.GetReason())
 	}
-	if r.IsConflictResolved("prod", "i") || r.IsRejectionOutdated(definedAccounts{}, "prod", "i") {
+	if r.IsOutdated(rejection) {
 		t.Error("the agent is retried although the definition exists")
 	}
-	if !r.IsRejectionOutdated(nil, "prod", "i") {
+	definitions.describeErr = io.EOF
+	if r.IsOutdated(rejection) {
+		t.Error("the agent is retried although the definition is unknown")
+	}
+	*definitions = definedAccounts{isDeleted: true}
+	if !r.IsOutdated(rejection) {
 		t.Error("the agent is not retried after the definition was removed")
 	}
 
 	agentWithKey("edge").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
-	if reason := declareDefinedName(); reason != "" {
+	definitions.isDeleted = false
+	if reason := declareDefinedName().GetReason(); reason != "" {
 		t.Errorf("a later definition displaced the account's agent: %s", reason)
 	}
 }
@@ -269,23 +280,26 @@ func TestAgentBinding_RejectionDescribesTheConflict(t *testing.T) {
 	t.Parallel()
 	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
 	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
-	expectRejection := func(cluster, want, unwanted string) {
+	expectRejection := func(cluster, want, unwanted string) accounts.Verdict {
 		t.Helper()
-		reason := agentWithKey("other").declare(t, r, &linkv1.Account{Cluster: clusterNamed(cluster)})
+		declared := &linkv1.Account{Name: "prod", Cluster: clusterNamed(cluster)}
+		verdict := verdictOn(t, r, "other", agentWithKey("other"), nil, declared)
+		reason := verdict.GetReason()
 		if !strings.Contains(reason, want) || strings.Contains(reason, unwanted) {
 			t.Errorf("got %q, want %q without %q", reason, want, unwanted)
 		}
+		return verdict
 	}
 	expectRejection("b", "waiting is enough", "Two agents")
 	expectRejection("a", "different key", "set clouddriver")
 
-	expectRejection("b", "allow-replacement", "different key")
-	if r.IsRejectionOutdated(nil, "prod", "other") {
+	rejection := expectRejection("b", "allow-replacement", "different key")
+	if r.IsOutdated(rejection) {
 		t.Error("a current rejection is outdated")
 	}
 
 	addSession(r, "s1", "prod")
-	if !r.IsRejectionOutdated(nil, "prod", "other") {
+	if !r.IsOutdated(rejection) {
 		t.Error("the rejection still describes a rebuild")
 	}
 	expectRejection("b", "Two agents", "allow-replacement")

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file pauses the caching of an account that was not migrated and that the Armory Scale Agent still serves.
@@ -21,12 +19,8 @@ import (
 // paused for that reason.
 const armoryPollInterval = 5 * time.Second
 
-// pauseIfServedByArmory pauses a new account if the Armory Scale Agent still serves it.
-func (r *Registry) pauseIfServedByArmory(ctx context.Context, d *linkv1.Account) error {
-	name := d.GetName()
-	if served, err := r.isServedByArmory(ctx, name); err != nil || !served {
-		return err
-	}
+// pauseForArmory pauses a new account that the Armory Scale Agent still serves.
+func (r *Registry) pauseForArmory(ctx context.Context, name string) error {
 	isWaiting, err := r.opts.Store.PauseForArmory(ctx, name)
 	if err != nil || !isWaiting {
 		return err

@@ -34,7 +34,11 @@ func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 		t.Fatal(reason)
 	}
 	addSession(r, "s1", "prod")
-	reason := declareProd(t, r, "staging", staging())
+	verdictOnStaging := func() accounts.Verdict {
+		return verdictOn(t, r, "staging", operatorAgent, nil, &linkv1.Account{Name: "prod", Cluster: []string{"ca:cc"}})
+	}
+	rejection := verdictOnStaging()
+	reason := rejection.GetReason()
 	for _, want := range []string{`account "prod"`, "agent host of prod", "existing cluster ca:aa",
 		"this cluster ca:cc", "choose another name", `"fairlead account allow-replacement prod --cluster ca:cc"`} {
 		if !strings.Contains(reason, want) {
@@ -43,7 +47,7 @@ func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 	}
 	// The correct agent disconnects, as in a node drain.
 	r.Directory().RemoveSession("s1")
-	if r.IsConflictResolved("prod", "staging") {
+	if r.IsOutdated(rejection) {
 		t.Error("the name was freed because its agent disconnected")
 	}
 	// The bridge restarts, and the wrong agent connects first, even before the accounts are loaded.
@@ -63,11 +67,11 @@ func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 	if _, _, err := r.Remove(t.Context(), "prod"); err != nil {
 		t.Fatal(err)
 	}
-	if !r.IsConflictResolved("prod", "staging") {
+	if !r.IsOutdated(rejection) {
 		t.Error("the name is bound although the account was removed")
 	}
-	if reason := declareProd(t, r, "staging", staging()); reason != "" || r.IsConflictResolved("prod", "staging") {
-		t.Error("after the account was removed:", reason)
+	if verdict := verdictOnStaging(); !verdict.GetAccepted() || r.IsOutdated(verdict) {
+		t.Error("after the account was removed:", verdict.GetReason())
 	}
 }
 

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -57,25 +60,6 @@ func (r *Registry) storeMoveApproval(ctx context.Context, name, cluster string) 
 	return isCurrent, r.poll(ctx)
 }
 
-// isMoveApproved reports whether an operator allows the account to move to the cluster of d.
-func isMoveApproved(bound, d *linkv1.Account) bool {
-	return bound.GetApprovedCluster() != "" && slices.Contains(d.GetCluster(), bound.GetApprovedCluster())
-}
-
-// unapprovedOrigin returns the value of MovedFrom after a move to the cluster of next.
-func unapprovedOrigin(bound, next *linkv1.Account) []string {
-	if isMoveApproved(bound, next) {
-		return nil
-	}
-	if len(bound.GetMovedFrom()) == 0 {
-		return bound.GetCluster()
-	}
-	if clusterid.IsSame(bound.GetMovedFrom(), next.GetCluster()) {
-		return nil // The account has returned.
-	}
-	return bound.GetMovedFrom()
-}
-
 // moveAuditEntry returns the audit entry for replacing existing with next, or nil if the cluster stays the same.
 // isReplacement is true if Policy.ReplaceAfter has admitted next, which is recorded even for the same cluster.
 func (r *Registry) moveAuditEntry(existing, next *accountEntry, isReplacement bool) *store.AuditEntry {
@@ -86,7 +70,7 @@ func (r *Registry) moveAuditEntry(existing, next *accountEntry, isReplacement bo
 	if !isReplacement && clusterid.IsSame(from.GetCluster(), to.GetCluster()) {
 		return nil
 	}
-	isApproved := isReplacement || isMoveApproved(from, to)
+	isApproved := isReplacement || decision.IsMoveApproved(from, to)
 	detail := fmt.Sprintf("approved=%t from=%q to=%q", isApproved, clusterid.Format(from.GetCluster()),
 		clusterid.Format(to.GetCluster()))
 	if isReplacement {
@@ -106,4 +90,26 @@ func (r *Registry) moveAuditEntry(existing, next *accountEntry, isReplacement bo
 // isAwaitingApproval reports whether removing an account could give its name to a rejected agent without approval.
 func (r *Registry) isAwaitingApproval(name string) bool {
 	return r.opts.RequireMoveApproval && r.opts.IsRejected != nil && r.opts.IsRejected(name)
+}
+
+// EnforcedBinding returns the only cluster that agents may use for an account, and the identifier of the cluster that
+// it may move to. Both are empty if moves need no approval.
+func (r *Registry) EnforcedBinding(name string) (bound []string, approved string) {
+	if !r.opts.RequireMoveApproval {
+		return nil, ""
+	}
+	d := r.Declaration(name)
+	return d.GetCluster(), d.GetApprovedCluster()
+}
+
+// withBoundCluster adds the enforced binding to an account's settings. A rejection alone would come too late, because
+// an agent uses new credentials before the bridge learns about them.
+func (r *Registry) withBoundCluster(name string, settings *linkv1.AccountSettings) *linkv1.AccountSettings {
+	bound, _ := r.EnforcedBinding(name)
+	if len(bound) == 0 {
+		return settings
+	}
+	result := &linkv1.AccountSettings{BoundCluster: bound}
+	proto.Merge(result, settings)
+	return result
 }

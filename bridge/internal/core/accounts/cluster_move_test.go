@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -65,16 +64,16 @@ func TestClusterMove_RequiresApproval(t *testing.T) {
 	}
 	expectMoves(t, d)
 
+	rejection := verdictOn(t, r, "restarted agent", operatorAgent, nil, &linkv1.Account{Name: "prod", Cluster: b})
 	_, err := peer.AllowClusterMove(t.Context(), "prod", "uid:b")
 	must.NoError(t, err)
-	must.Eventually(t, time.Minute, "the other bridge has the approval",
-		func() bool { return r.IsConflictResolved("prod", "restarted agent") })
+	must.Eventually(t, time.Minute, "the other bridge has the approval", func() bool { return r.IsOutdated(rejection) })
 	if declareProd(t, r, "third", &linkv1.Account{Cluster: clusterNamed("c")}) == "" {
 		t.Error("the approval admitted a third cluster")
 	}
 	expectAccepted(t, r, &linkv1.Account{Cluster: a})
 	expectAccepted(t, r, &linkv1.Account{Cluster: b})
-	if r.MatchesBinding(&linkv1.Account{Name: "prod", Cluster: a, FormerCluster: b}, identity.AgentKey{}) {
+	if declareProd(t, r, "previous", &linkv1.Account{Cluster: a, FormerCluster: b}) == "" {
 		t.Error("the account can return without another approval")
 	}
 	if from := r.Declaration("prod").GetMovedFrom(); from != nil {

@@ -67,10 +67,6 @@ func testDefinedName(t *testing.T, d *storetest.DB) {
 			t.Fatalf("an agent in cluster %s took over a dynamic account", cluster)
 		}
 	}
-	if r.IsRejectionOutdated(definedAccounts{describeErr: io.EOF}, "prod", "i") ||
-		r.IsRejectionOutdated(nil, "prod", "unknown") {
-		t.Error("an agent is retried without a reason")
-	}
 }
 
 func testArmoryPause(t *testing.T, d *storetest.DB) {

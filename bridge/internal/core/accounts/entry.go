@@ -1,12 +1,15 @@
 package accounts
 
 import (
+	"encoding/json"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -18,13 +21,13 @@ type accountEntry struct {
 	// customResources is the reference of Facts to Registry.resourcePool.
 	customResources *sharedList
 
-	owner            string // result of ownerAfter, or ""
+	owner            string // decision.Owner.Text
 	declarationBytes int    // size of the declaration
 	revision         uint64 // revision of the database row
 	lastWriteSeq     uint64 // value of Registry.writeSeq when this bridge last changed the account
 
 	// agent is the key that Policy.ReplaceAfter has bound the account to.
-	agent agentBinding
+	agent decision.AgentBinding
 
 	// lostRevision is the revision before a restore reverted the row, or 0. See markRestored.
 	lostRevision uint64
@@ -95,6 +98,7 @@ func (r *Registry) deleteEntry(name string) {
 		r.unconfirmed.Add(name)
 		r.changedNames.Add(name)
 		delete(r.accounts, name)
+		r.removals++
 		r.observations.forget(name)
 		r.setCacheCustomResources(name, nil)
 		r.notifyAccountChangedLocked(name)
@@ -142,4 +146,72 @@ func decodeRow(row store.Account) (*accountEntry, error) {
 	}
 	a.Declaration.Name, a.declarationBytes = row.Name, proto.Size(a.Declaration)
 	return a, nil
+}
+
+// agentBindingJSONKey is an extra JSON key in a stored declaration. Older bridges ignore it.
+const agentBindingJSONKey = "@agent"
+
+// decodeAgentBinding returns the binding in a stored declaration.
+func decodeAgentBinding(declaration string) (decision.AgentBinding, error) {
+	var row struct {
+		Binding decision.AgentBinding `json:"@agent"`
+	}
+	err := json.Unmarshal([]byte(declaration), &row)
+	return row.Binding, err
+}
+
+// ownerJSONKey is an extra JSON key in a stored declaration. It holds the identity that first declared the account.
+// Older bridges ignore it.
+const ownerJSONKey = "@broughtBy"
+
+// encodeDeclaration returns the JSON to store for an entry's declaration, owner and agent binding.
+func (a *accountEntry) encodeDeclaration() (string, error) {
+	text, err := protojson.Marshal(a.Declaration)
+	if err != nil {
+		return "", err
+	}
+	extras := map[string]any{}
+	if a.owner != "" {
+		extras[ownerJSONKey] = a.owner
+	}
+	if a.agent.Key != "" {
+		extras[agentBindingJSONKey] = a.agent
+	}
+	if len(extras) == 0 {
+		return string(text), nil
+	}
+
+	extraText, err := json.Marshal(extras)
+	if err != nil {
+		return "", err
+	}
+	// Merge the two JSON objects. The comma is valid because a declaration always has a name.
+	return strings.TrimSuffix(string(text), "}") + "," + strings.TrimPrefix(string(extraText), "{"), nil
+}
+
+// decodeOwner returns the identity that first declared the account, or "" if it was not recorded.
+func decodeOwner(declaration string) string {
+	var row map[string]json.RawMessage
+	var identity string
+	if json.Unmarshal([]byte(declaration), &row) != nil || json.Unmarshal(row[ownerJSONKey], &identity) != nil {
+		return ""
+	}
+	return identity
+}
+
+// recordWrite stores an entry so that a concurrent poll that has missed its row does not drop it.
+func (r *Registry) recordWrite(name string, before, next *accountEntry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.writeSeq++
+	next.lastWriteSeq = r.writeSeq
+	r.putWrittenEntry(name, before, next)
+}
+
+// putWrittenEntry stores the result of a write that started from the entry before, unless a later revision has arrived
+// in the meantime. The caller must hold r.mu.
+func (r *Registry) putWrittenEntry(name string, before, next *accountEntry) {
+	if current := r.accounts[name]; current == nil || current == before || current.revision <= next.revision {
+		r.putEntry(name, next)
+	}
 }

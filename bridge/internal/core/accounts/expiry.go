@@ -8,9 +8,15 @@ import (
 
 	"k8s.io/utils/ptr"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/inherit"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/namespaces"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/internal/inheritance"
+	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 const (
@@ -27,12 +33,32 @@ const (
 
 // Retention returns how long an account may be disconnected before it is removed. Zero means never.
 func (r *Registry) Retention(name string) time.Duration {
+	return r.retention(name, r.Declaration(name))
+}
+
+// retention implements Retention. stored is the account's declaration, or nil.
+func (r *Registry) retention(name string, stored *linkv1.Account) time.Duration {
+	if hasInheritedLimits(stored) {
+		return 0 // The agent could return after a restart, and declare the account without them.
+	}
 	policy := r.policyFor(name)
 	retention := ptr.Deref(policy.RemoveAfter, r.opts.DisconnectedRetention)
 	if retention <= 0 {
 		return 0
 	}
 	return max(retention, policy.ReplaceAfter) // A removal frees the name for any agent.
+}
+
+// hasInheritedLimits reports whether an account limits its users or namespaces with settings that its agent's
+// configuration lacks.
+func hasInheritedLimits(stored *linkv1.Account) bool {
+	if stored.GetInherited() == nil {
+		return false
+	}
+	if inheritance.IsInheritable(stored, inherit.Permissions) && !permission.FromAccount(stored).Unrestricted {
+		return true
+	}
+	return inheritance.IsInheritable(stored, "namespaces") && namespaces.IsLimited(stored)
 }
 
 // removeExpired removes accounts that have been disconnected for longer than their retention.
@@ -86,8 +112,8 @@ func (r *Registry) recordExpiry(ctx context.Context, name string) error {
 func (r *Registry) hasExpiringAccount() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for name := range r.accounts {
-		if !r.opts.Directory.IsServed(name) && r.Retention(name) > 0 {
+	for name, a := range r.accounts {
+		if !r.opts.Directory.IsServed(name) && r.retention(name, a.Declaration) > 0 {
 			return true
 		}
 	}
@@ -110,11 +136,11 @@ func (r *Registry) expiredAccounts(now time.Time) []string {
 	stableFor := now.Sub(latest(r.opts.Directory.PollingSince(), r.outageSeenAt))
 	var names []string
 	for name, since := range disconnected {
-		retention := r.Retention(name)
+		retention := r.retention(name, r.accounts[name].Declaration)
 		if retention == 0 || since.IsZero() {
 			continue
 		}
-		warmup := max(min(expiryWarmupPeriod, retention), maxReconnectDelay)
+		warmup := max(min(expiryWarmupPeriod, retention), decision.MaxReconnectDelay)
 		// A restore also reverts the last-seen times.
 		if stableFor >= warmup && now.Sub(latest(since, r.restoredAt)) > retention {
 			names = append(names, name)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -71,4 +72,22 @@ func (r *Registry) ResumeArmoryPausedAccounts(ctx context.Context) error {
 // RunPhase runs one phase of a return once.
 func (r *Registry) RunPhase(ctx context.Context, ret store.AccountReturn) error {
 	return r.runPhase(ctx, ret)
+}
+
+// DecideAgain returns the verdict that a declaration would get now. It stores nothing.
+func (r *Registry) DecideAgain(ctx context.Context, v Verdict) (decision.Verdict, error) {
+	verdict, _, err := r.decide(ctx, v.request)
+	return verdict, err
+}
+
+// IsRejectedByDatabase reports whether a precondition of the write has failed.
+func (v Verdict) IsRejectedByDatabase() bool {
+	return v.rejection != nil && v.rejection.verdict.Outcome == decision.Accepted
+}
+
+// AcceptedVerdict returns the verdict of a session that already serves an account.
+func AcceptedVerdict(scope Scope, dynamicAccounts DynamicAccounts, d *linkv1.Account) Verdict {
+	declaration := decision.Declaration{Source: decision.FromAgent, Name: d.GetName(), Account: d, Zone: d.GetZone()}
+	return Verdict{AccountVerdict: &linkv1.AccountVerdict{Account: d.GetName(), Accepted: true},
+		request: request{declaration: declaration, scope: scope, dynamicAccounts: dynamicAccounts}}
 }

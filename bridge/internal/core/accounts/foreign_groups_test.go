@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -48,7 +49,7 @@ func testServedForeignMember(t *testing.T, d *storetest.DB) {
 			t.Fatalf("the change {%v} was accepted", change)
 		}
 	}
-	if !declareWith(&linkv1.Account{Environment: "x"}) || r.IsLostToForeignGroup(managerAgent, nil, "shop-a") {
+	if !declareWith(&linkv1.Account{Environment: "x"}) || losesAccount(r, managerAgent, nil, "shop-a") {
 		t.Error("the agent lost an account that an operator has added to a group")
 	}
 	_, err := r.AllowClusterMove(t.Context(), "shop-a", "uid:b")
@@ -65,16 +66,16 @@ func testServedAssignments(t *testing.T, d *storetest.DB) {
 		mustDeclare(t, r, operatorAgent, &linkv1.Account{Name: "shop-operator", Zone: "eu", Dynamic: 1})
 	})
 	for _, c := range []struct {
-		candidate accounts.Candidate
+		candidate decision.Candidate
 		isAllowed bool
 	}{
-		{accounts.Candidate{Name: "shop-dynamic", Zone: "eu"}, true},
-		{accounts.Candidate{Name: "shop-dynamic", Zone: "us"}, false},
-		{accounts.Candidate{Name: "shop-static", Zone: "eu"}, false},
-		{accounts.Candidate{Name: "shop-operator", Zone: "eu"}, false},
-		{accounts.Candidate{Name: "shop-new", Zone: "eu"}, false},
-		{accounts.Candidate{Name: "shop-new"}, true},
-		{accounts.Candidate{Name: "shop-new", MayHaveAnyZone: true}, false},
+		{decision.Candidate{Name: "shop-dynamic", Zone: "eu"}, true},
+		{decision.Candidate{Name: "shop-dynamic", Zone: "us"}, false},
+		{decision.Candidate{Name: "shop-static", Zone: "eu"}, false},
+		{decision.Candidate{Name: "shop-operator", Zone: "eu"}, false},
+		{decision.Candidate{Name: "shop-new", Zone: "eu"}, false},
+		{decision.Candidate{Name: "shop-new"}, true},
+		{decision.Candidate{Name: "shop-new", MayHaveAnyZone: true}, false},
 	} {
 		reason, err := r.CheckAssignment(t.Context(), managerAgent, c.candidate)
 		if err != nil || (reason == "") != c.isAllowed || strings.Contains(reason, "fleet") {
@@ -105,13 +106,10 @@ func testManagerOwnership(t *testing.T, d *storetest.DB) {
 		}
 	})
 	for name, c := range cases {
-		isLost := r.IsLostToForeignGroup(managerAgent, nil, name)
+		isLost := losesAccount(r, managerAgent, nil, name)
 		accepted := isAccepted(t, r, managerAgent, nil, &linkv1.Account{Name: name, Zone: "eu"})
 		if isLost == c.isKept || accepted != c.isKept {
 			t.Errorf("%s: lost: %t, accepted: %t, want kept: %t", name, isLost, accepted, c.isKept)
 		}
-	}
-	if r.IsLostToForeignGroup(managerAgent, nil, "shop-unknown") {
-		t.Error("an unknown account is lost")
 	}
 }

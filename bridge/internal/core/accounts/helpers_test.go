@@ -215,3 +215,18 @@ func isClosed(c <-chan struct{}) bool {
 		return false
 	}
 }
+
+// verdictOn declares one account for the agent with the given instance ID.
+func verdictOn(t *testing.T, r *accounts.Registry, instance string, s accounts.Scope,
+	dynamic accounts.DynamicAccounts, d *linkv1.Account) accounts.Verdict {
+	t.Helper()
+	agent := &linkv1.Agent{Name: "host of " + instance, Instance: instance}
+	verdicts, err := r.Declare(t.Context(), agent, s, dynamic, []*linkv1.Account{d})
+	must.NoError(t, err)
+	return verdicts[0]
+}
+
+// losesAccount reports whether an agent that serves the stored account would have to declare it again.
+func losesAccount(r *accounts.Registry, s accounts.Scope, dynamic accounts.DynamicAccounts, name string) bool {
+	return r.IsOutdated(accounts.AcceptedVerdict(s, dynamic, r.Declaration(name)))
+}

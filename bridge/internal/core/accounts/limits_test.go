@@ -8,16 +8,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestCheckName_LimitsLength(t *testing.T) {
-	if problem := accounts.CheckName(strings.Repeat("n", limits.AccountNameBytes)); problem != "" {
+	if problem := decision.CheckName(strings.Repeat("n", limits.AccountNameBytes)); problem != "" {
 		t.Error(problem)
 	}
-	if problem := accounts.CheckName(strings.Repeat("n", 10*limits.AccountNameBytes)); !strings.Contains(problem,
+	if problem := decision.CheckName(strings.Repeat("n", 10*limits.AccountNameBytes)); !strings.Contains(problem,
 		"2530 bytes, maximum 253") {
 		t.Errorf("%q", problem)
 	}
@@ -27,7 +28,7 @@ func TestLimits_RejectOnlyAdditionalAccounts(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
 	metrics := prometheus.NewRegistry()
-	limits := accounts.Limits{MaxAccounts: 5, MaxAccountsPerIdentity: 3}
+	limits := decision.Limits{MaxAccounts: 5, MaxAccountsPerIdentity: 3}
 	r := startRegistryWithOptions(t, d, "one", accounts.Options{Limits: limits, Metrics: metrics})
 	a, b := prefixScope{"a"}, prefixScope{"b"}
 	expectRejected := func(reason, key string) {
@@ -50,7 +51,7 @@ func TestLimits_RejectOnlyAdditionalAccounts(t *testing.T) {
 	expectAccepted(declare(t, r, a, "a1", "a2", "a3"))
 
 	// The owner of each account is stored, so another or a restarted bridge enforces the same limit.
-	other := startRegistryWithOptions(t, d, "two", accounts.Options{Limits: accounts.Limits{MaxAccountsPerIdentity: 3}})
+	other := startRegistryWithOptions(t, d, "two", accounts.Options{Limits: decision.Limits{MaxAccountsPerIdentity: 3}})
 	expectRejected(declare(t, other, a, "a4")[0], "accounts.maximumPerIdentity")
 	expectAccepted(declare(t, other, b, "b3"))
 	if _, _, err := other.Remove(t.Context(), "a1"); err != nil {
@@ -79,7 +80,7 @@ func TestLimits_RejectOnlyAdditionalAccounts(t *testing.T) {
 func TestLimits_RejectOversizedDeclarations(t *testing.T) {
 	t.Parallel()
 	r := startRegistryWithOptions(t, storetest.Migrated(t),
-		"one", accounts.Options{Limits: accounts.Limits{MaxBytes: 5000, MaxBytesPerIdentity: 3000}})
+		"one", accounts.Options{Limits: decision.Limits{MaxBytes: 5000, MaxBytesPerIdentity: 3000}})
 	declareWithKinds := func(s prefixScope, name string, kinds int) string {
 		t.Helper()
 		d := &linkv1.Account{Name: name}

@@ -92,9 +92,11 @@ func (r *Registry) notifyBuiltInChanged() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if isFull {
+		r.changedNames.Add(AnyUnacceptedName)
 		r.notifyChangedLocked()
 		return
 	}
+	r.changedNames.Add(names...)
 	for _, name := range names {
 		r.notifyAccountChangedLocked(name)
 	}

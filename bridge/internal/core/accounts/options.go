@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 )
@@ -34,7 +35,7 @@ type DynamicAccounts interface {
 	// Admission returns the check that a dynamic account must pass to be stored in the registry.
 	Admission() store.AdmissionFunc
 	// Describe returns what the limits of teams need to know about the dynamic account of a name.
-	Describe(account string) (DynamicAccountInfo, error)
+	Describe(account string) (decision.DynamicAccount, error)
 }
 
 // Directory tracks the connected agents and the running bridges.
@@ -77,7 +78,7 @@ type Options struct {
 	// BridgeName identifies this bridge in audit entries.
 	BridgeName string
 	// Limits bounds the accounts that agents can declare.
-	Limits Limits
+	Limits decision.Limits
 	// ApplicationsTable is Clouddriver's application table, which is used to find the names of Clouddriver's own
 	// accounts.
 	ApplicationsTable string
@@ -93,11 +94,8 @@ type Options struct {
 	GroupNames func() []string
 	// LoadGroups reads the definitions of all groups. It is called only for the changes of a team.
 	LoadGroups func(ctx context.Context) ([]groupspec.Spec, error)
-	// CachedGroups is like LoadGroups, but reads only memory.
+	// CachedGroups is like LoadGroups, but reads only memory. It may be nil.
 	CachedGroups func() []groupspec.Spec
-	// Reconsider is called when accounts that were rejected because of a built-in account may have become acceptable.
-	// It may be nil.
-	Reconsider func()
 	// IsOlderTeamToken reports whether an identity is a token that a team created before tokens recorded that. Its
 	// accounts are the team's. The function must not block, and may be nil.
 	IsOlderTeamToken func(subject string) bool

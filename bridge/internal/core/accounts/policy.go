@@ -2,29 +2,16 @@ package accounts
 
 import (
 	"slices"
-	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Policy is the part of the bridge configuration that applies to one account.
-type Policy struct {
-	// Settings are sent to the agent and control how it serves the account.
-	Settings *linkv1.AccountSettings
-	// Cache is sent to the agent and controls what it caches.
-	Cache *linkv1.CachePolicy
-	// CustomResources are added to those that the agent declares. The agent's entry takes precedence for the same kind.
-	CustomResources []*linkv1.CustomResource
-	// ReplaceAfter binds the account to its agent's key, until the account has been disconnected for this long. Zero
-	// leaves only the cluster binding.
-	ReplaceAfter time.Duration
-	// RemoveAfter overrides Options.DisconnectedRetention, unless it is nil.
-	RemoveAfter *time.Duration
-}
+type Policy = decision.Policy
 
 func (r *Registry) policyFor(account string) Policy {
 	if r.opts.PolicyFor == nil {
@@ -45,34 +32,10 @@ func (r *Registry) CoversOnlyReplaceableAccounts(patterns []string) bool {
 	return len(patterns) > 0 && !slices.ContainsFunc(patterns, isUnbound)
 }
 
-// ApplyPolicy returns a declaration with the settings that the bridge configuration adds to it.
+// ApplyPolicy returns a declaration with the settings that the stored account has inherited, and those that the bridge
+// configuration adds to it.
 func (r *Registry) ApplyPolicy(d *linkv1.Account) *linkv1.Account {
-	return r.policyFor(d.GetName()).applyTo(d)
-}
-
-// applyTo returns d merged with the policy, so that Clouddriver and all other readers of the registry see the same
-// account. The agent's own settings take precedence.
-func (p Policy) applyTo(d *linkv1.Account) *linkv1.Account {
-	if len(p.CustomResources) == 0 && !p.Cache.GetOnlySpinnakerManaged() && len(p.Cache.GetCachingPolicies()) == 0 {
-		return d
-	}
-	d = proto.CloneOf(d)
-	d.OnlySpinnakerManaged = d.GetOnlySpinnakerManaged() || p.Cache.GetOnlySpinnakerManaged()
-	for _, c := range p.CustomResources {
-		if !slices.ContainsFunc(d.GetCustomResources(), func(declared *linkv1.CustomResource) bool {
-			return strings.EqualFold(declared.GetKubernetesKind(), c.GetKubernetesKind())
-		}) {
-			d.CustomResources = append(d.CustomResources, c)
-		}
-	}
-	for _, c := range p.Cache.GetCachingPolicies() {
-		if !slices.ContainsFunc(d.GetCachingPolicies(), func(declared *linkv1.CachingPolicy) bool {
-			return strings.EqualFold(declared.GetKubernetesKind(), c.GetKubernetesKind())
-		}) {
-			d.CachingPolicies = append(d.CachingPolicies, c)
-		}
-	}
-	return d
+	return decision.Complete(d, r.Declaration(d.GetName()).GetInherited(), r.policyFor(d.GetName()))
 }
 
 // agentCachePolicy returns the cache policy that agents receive. It tells them which IDs the database can store. In

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -55,8 +56,8 @@ func testWriteKeepsOtherBridgesChange(t *testing.T, d *storetest.DB) {
 // factsDuringDeclaration accepts every dynamic account, and calls setFacts just before a declaration is stored.
 type factsDuringDeclaration struct{ setFacts func() }
 
-func (factsDuringDeclaration) Describe(string) (accounts.DynamicAccountInfo, error) {
-	return accounts.DynamicAccountInfo{}, nil
+func (factsDuringDeclaration) Describe(string) (decision.DynamicAccount, error) {
+	return decision.DynamicAccount{}, nil
 }
 
 func (factsDuringDeclaration) CheckServable(context.Context, string) (string, error) { return "", nil }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/dirty"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/wake"
 )
@@ -48,13 +49,15 @@ type Registry struct {
 	// uncontestedRevision is the last listRevision at which no account had the name of a built-in account.
 	uncontestedRevision uint64
 	// totalUsage is how much of Limits all accounts use. usageByOwner is how much the accounts of each identity use.
-	totalUsage   quotaUsage
-	usageByOwner map[string]quotaUsage
+	totalUsage   decision.Usage
+	usageByOwner map[string]decision.Usage
 	loaded       bool
 	listRevision uint64
 	changed      chan struct{}
 	// recentChanges has the changed name for each of the latest revisions, ending with listRevision.
 	recentChanges []string
+	// removals counts the accounts that have left the registry, and the removals that this bridge has finished.
+	removals uint64
 	// writeSeq increases with every change that this bridge makes, so that a poll can detect changes made after it
 	// started.
 	writeSeq uint64
@@ -68,9 +71,6 @@ type Registry struct {
 	pausedAt map[string]time.Time
 	// waitingForArmory holds the paused accounts that the Armory Scale Agent still serves.
 	waitingForArmory map[string]time.Time
-	// clusterConflicts holds the declarations that were rejected because their name is bound to another cluster or
-	// agent.
-	clusterConflicts map[clusterConflictKey]*clusterConflict
 	// removalsInProgress holds the accounts that this bridge is removing.
 	removalsInProgress map[string]bool
 	// unfinishedRemovals holds the accounts that another bridge had started to remove or return, and had not finished,
@@ -93,7 +93,7 @@ func New(opts Options) *Registry {
 		observations:       newObservationState(),
 		cursor:             store.ChangeCursor{Kind: store.AccountChanges, Digest: opts.Store.AccountsDigest},
 		removingRows:       map[string]bool{},
-		usageByOwner:       map[string]quotaUsage{},
+		usageByOwner:       map[string]decision.Usage{},
 		accounts:           map[string]*accountEntry{},
 		changed:            make(chan struct{}),
 		removalsInProgress: map[string]bool{},
@@ -101,16 +101,9 @@ func New(opts Options) *Registry {
 		returnedAt:         map[string]time.Time{},
 		pausedAt:           map[string]time.Time{},
 		waitingForArmory:   map[string]time.Time{},
-		clusterConflicts:   map[clusterConflictKey]*clusterConflict{},
 	}
 	r.cursor.HasUnloggedColumns = true // A stale last-seen time could expire an account early.
-	index := builtin.Options{Store: opts.Store, GroupNames: opts.GroupNames, IsServedByArmory: r.isServedByArmory,
-		OnChange: func(reconsider bool) {
-			r.notifyBuiltInChanged()
-			if reconsider && opts.Reconsider != nil {
-				opts.Reconsider()
-			}
-		}}
+	index := builtin.Options{Store: opts.Store, GroupNames: opts.GroupNames, OnChange: r.notifyBuiltInChanged}
 	if !opts.Polling {
 		index.ApplicationsTable = opts.ApplicationsTable
 	}
@@ -144,8 +137,11 @@ func (r *Registry) Changed() <-chan struct{} {
 	return r.changed
 }
 
-// TakeChangedNames returns the accounts that were added, changed, removed, returned or resumed since the last call.
-// Only the session service may call it.
+// AnyUnacceptedName is an element of TakeChangedNames after a change of Clouddriver's built-in accounts.
+const AnyUnacceptedName = "*"
+
+// TakeChangedNames returns the names whose account, return or reservation has changed since the last call. Only the
+// session service may call it.
 func (r *Registry) TakeChangedNames() []string { return r.changedNames.Take() }
 
 // NotifyChanged closes the channel that Changed returned. Other packages call it when their own state changes which

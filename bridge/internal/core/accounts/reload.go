@@ -7,7 +7,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // maxAccountsPerLoad bounds the rows that are in memory as JSON at one time.
@@ -148,4 +150,42 @@ func (r *Registry) applyRow(row store.Account) {
 		r.putEntry(row.Name, entry)
 		r.unconfirmed.Remove(row.Name)
 	}
+}
+
+// loadMissingAccounts queries the database for the declared accounts that are not in memory. Another bridge may have
+// just bound one of their names to a cluster. If the query fails, loadMissingAccounts returns the names that it could
+// not verify.
+func (r *Registry) loadMissingAccounts(ctx context.Context, declared []*linkv1.Account) (unverified map[string]bool,
+	err error) {
+	var unknown []string
+	r.mu.Lock()
+	for _, d := range declared {
+		if r.accounts[d.GetName()] == nil && !r.removalsInProgress[d.GetName()] && decision.CheckName(d.GetName()) == "" {
+			unknown = append(unknown, d.GetName())
+		}
+	}
+	r.mu.Unlock()
+	rows, err := r.opts.Store.Accounts(ctx, unknown)
+	if err != nil {
+		unverified = make(map[string]bool, len(unknown))
+		for _, name := range unknown {
+			unverified[name] = true
+		}
+		return unverified, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, row := range rows {
+		if row.RemovalInProgress || r.accounts[row.Name] != nil || r.removalsInProgress[row.Name] {
+			continue
+		}
+		a, err := decodeRow(row)
+		if err != nil {
+			continue // Skip the row. The next call to r.poll logs the error.
+		}
+		r.writeSeq++ // Count this as a write, so that a concurrent poll that missed the row does not drop it.
+		a.lastWriteSeq = r.writeSeq
+		r.putEntry(row.Name, a)
+	}
+	return unverified, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -110,6 +111,8 @@ func (r *Registry) removeImmediately(ctx context.Context, name string) (deleted 
 	defer func() {
 		r.mu.Lock()
 		delete(r.removalsInProgress, name)
+		r.removals++
+		r.changedNames.Add(name)
 		r.mu.Unlock()
 	}()
 	if _, err := r.builtIn.DeleteReservation(ctx, name); err != nil {
@@ -152,4 +155,19 @@ func (r *Registry) purgeTombstones(ctx context.Context) error {
 		r.mu.Unlock()
 	}
 	return nil
+}
+
+// CheckAgentRemoval returns the reason why an agent must not remove an account that belongs to another agent, or "".
+func (r *Registry) CheckAgentRemoval(ctx context.Context, name string, key identity.AgentKey) (string, error) {
+	if r.policyFor(name).ReplaceAfter == 0 {
+		return "", nil
+	}
+	if err := r.pollAfter(ctx, time.Now()); err != nil { // Another bridge may have just replaced the agent.
+		return "", err
+	}
+	stored := r.storedAccount(r.findEntry(name))
+	if stored == nil || stored.BelongsTo(key) {
+		return "", nil
+	}
+	return "the account belongs to another agent: " + stored.DeclaringAgent, nil
 }

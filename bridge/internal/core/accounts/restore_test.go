@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -103,9 +104,9 @@ type hookedDefinitions struct {
 	onDescribe func()
 }
 
-func (h hookedDefinitions) Describe(string) (accounts.DynamicAccountInfo, error) {
+func (h hookedDefinitions) Describe(string) (decision.DynamicAccount, error) {
 	h.onDescribe()
-	return accounts.DynamicAccountInfo{}, nil
+	return decision.DynamicAccount{}, nil
 }
 
 // testRestoredFacts reverts only the facts during a declaration, so that only the revision reveals the restore.

@@ -2,14 +2,12 @@ package accounts
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
-	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // The CLI, the admin API and messages keep their word for a return: "fairlead account release".
@@ -74,15 +72,6 @@ func (r *Registry) IsReturned(name string) bool {
 	defer r.mu.Unlock()
 	_, returned := r.returnedAt[name]
 	return returned
-}
-
-// checkNotReturned returns the reason to reject an account that was returned to Clouddriver's built-in provider. It
-// returns "" for any other account.
-func (r *Registry) checkNotReturned(name string) string {
-	if !r.IsReturned(name) {
-		return ""
-	}
-	return fmt.Sprintf(`account %q was released to Clouddriver's built-in Kubernetes provider; run "fairlead account resume %s" to return it to its agent`, name, shell.Quote(name))
 }
 
 // setReturnedAccounts replaces r.returnedAt, and notifies watchers if the set of names has changed. The caller must

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -133,17 +134,17 @@ func testForeignGroupMember(t *testing.T, d *storetest.DB) {
 		must.NoError(t, err)
 		for _, agent := range []sharedTokenAgent{operatorAgent, managerAgent} {
 			isDenied := isForeign && agent.manager != nil
-			if r.IsLostToForeignGroup(agent, nil, name) != isDenied {
+			if losesAccount(r, agent, nil, name) != isDenied {
 				t.Errorf("%s, %s: want the loss of the account to be %t", name, agent.Subject(), isDenied)
 			}
-			candidate := accounts.Candidate{Name: name, Labels: groupLabel(group)}
+			candidate := decision.Candidate{Name: name, Labels: groupLabel(group)}
 			reason, err := r.CheckAssignment(t.Context(), agent, candidate)
 			if err != nil || (reason != "") != isDenied {
 				t.Errorf("%s, %s: the assignment got %q, %v", name, agent.Subject(), reason, err)
 			}
 		}
 	}
-	if !r.IsLostToForeignGroup(managerAgent, definedAccounts{describeErr: io.EOF}, "shop-own") {
+	if !losesAccount(r, managerAgent, definedAccounts{describeErr: io.EOF}, "shop-own") {
 		t.Error("an agent keeps an account whose labels are unknown")
 	}
 }

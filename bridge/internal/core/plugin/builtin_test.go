@@ -42,7 +42,7 @@ func TestReportBuiltInAccounts_ProtectsClouddriversOwnNames(t *testing.T) {
 		t.Error("a bridge without an index renewed a report")
 	}
 	index := builtin.New(builtin.Options{Store: database.Open(t), GroupNames: func() []string { return nil },
-		OnChange: func(bool) {}})
+		OnChange: func() {}})
 	must.NoError(t, index.Load(ctx))
 	s.opts.BuiltIn = index
 

@@ -205,12 +205,14 @@ func (a *actionRunner) registerAccounts(ctx context.Context, act link.Declare) {
 	sess.reconnectIfPolicyChanged()
 	sess.registerInDirectory()
 	sess.publishDeclaredAccounts(act.Accounts)
-	// Record the returned accounts before the registry evaluates them. If a user returns or resumes an account during
-	// the evaluation, reevaluateStaleSessions sees the difference and evaluates the account again.
-	sess.recordDeclaredAccounts(act.Accounts, cfg.Accounts.ReturnedAccounts())
-	verdicts, err := cfg.Accounts.Declare(ctx, act.Agent, sess.identity, sess.servableDynamicAccounts(), act.Accounts)
+	sess.recordDeclaredAccounts(act.Accounts)
+	declared, err := cfg.Accounts.Declare(ctx, act.Agent, sess.identity, sess.servableDynamicAccounts(), act.Accounts)
 	if err == nil {
-		sess.publishRejectedAccounts(verdicts)
+		sess.publishRejectedAccounts(declared)
+	}
+	var verdicts []*linkv1.AccountVerdict
+	for _, verdict := range declared {
+		verdicts = append(verdicts, verdict.AccountVerdict)
 	}
 	a.hasDeclaredAccounts = a.hasDeclaredAccounts || len(act.Accounts) > 0
 	if err == nil && len(act.Removed) > 0 {
@@ -224,6 +226,7 @@ func (a *actionRunner) registerAccounts(ctx context.Context, act link.Declare) {
 	}
 	sess.updateStateMachine(func(now time.Time) {
 		sess.isDeclaring = err != nil // The state machine retries after an error.
+		sess.recordVerdicts(declared)
 		sess.stateMachine.DeclareDone(now, verdicts, err)
 	})
 	for _, account := range act.Accounts {

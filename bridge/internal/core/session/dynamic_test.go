@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
@@ -38,14 +38,14 @@ func newDynamicFixture(t *testing.T) (*fixture, fakeDynamicAccounts) {
 func (fakeDynamicAccounts) CheckServable(context.Context, string) (string, error) { return "", nil }
 func (fakeDynamicAccounts) Admission() store.AdmissionFunc                        { return nil }
 
-func (fakeDynamicAccounts) Describe(account string) (accounts.DynamicAccountInfo, error) {
+func (fakeDynamicAccounts) Describe(account string) (decision.DynamicAccount, error) {
 	switch account {
 	case "prod":
-		return accounts.DynamicAccountInfo{Exists: true, Labels: prodGroups()[0].Labels}, nil
+		return decision.DynamicAccount{Exists: true, Labels: prodGroups()[0].Labels}, nil
 	case "unreadable":
-		return accounts.DynamicAccountInfo{}, errInjected
+		return decision.DynamicAccount{}, errInjected
 	}
-	return accounts.DynamicAccountInfo{}, nil
+	return decision.DynamicAccount{}, nil
 }
 
 func (d fakeDynamicAccounts) OnAccountsDeclared(s dynamic.Session, _ []*linkv1.Account) {
@@ -142,7 +142,7 @@ func TestCheckHandover_UsesStoredLabelsForManager(t *testing.T) {
 		return err
 	}
 
-	if err := check("prod"); err == nil || !strings.Contains(err.Error(), accounts.ForeignGroupReason) {
+	if err := check("prod"); err == nil || !strings.Contains(err.Error(), decision.ForeignGroupReason) {
 		t.Errorf("a member of a foreign group: %v", err)
 	}
 	if err := check("unreadable"); !errors.Is(err, errInjected) {

@@ -186,7 +186,7 @@ func (a *fakeFleetAgent) startAction(action link.Action) {
 	for _, account := range declare.Accounts {
 		verdicts = append(verdicts, &linkv1.AccountVerdict{Account: account.GetName(), Accepted: true})
 	}
-	sess.recordDeclaredAccounts(declare.Accounts, nil)
+	sess.recordDeclaredAccounts(declare.Accounts)
 	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.DeclareDone(now, verdicts, nil) })
 }
 

@@ -3,8 +3,9 @@ package session
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
 	"github.com/fairlead/fairlead/internal/catslink"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -33,6 +34,10 @@ func (nt *notifier) handleEvent(n link.Note) {
 		cfg.Directory.AddSessionAccount(sess.id, n.Account)
 		sess.log.Info("account accepted", "account", n.Account)
 	case link.NoteRefused:
+		if sess.lastVerdict(n.Account).IsWaiting {
+			sess.log.Info("agent is waiting for the handover of an account", "account", n.Account, "reason", n.Reason)
+			return
+		}
 		sess.recordRejection(rejectedAccount, n.Account, n.Reason)
 		if cfg.DynamicAccounts != nil {
 			cfg.DynamicAccounts.OnAccountRejected(sess.id, n.Account, n.Reason)
@@ -110,16 +115,17 @@ func (nt *notifier) rejectUnauthorizedFrame(n link.Note, kind, reason string) {
 }
 
 // publishRejectedAccounts records in Config.RejectionTracker which of the agent's declared accounts the registry has
-// rejected, and why.
-func (sess *session) publishRejectedAccounts(verdicts []*linkv1.AccountVerdict) {
-	reasons := map[string]string{}
+// not accepted, and why.
+func (sess *session) publishRejectedAccounts(verdicts []accounts.Verdict) {
+	var list []rejected.Account
 	for _, v := range verdicts {
 		if !v.GetAccepted() {
-			reasons[v.GetAccount()] = v.GetReason()
+			list = append(list, rejected.Account{Name: v.GetAccount(), Reason: v.GetReason(), IsWaiting: v.IsWaiting,
+				Blockers: v.Blockers})
 		}
 	}
 	if r := sess.service.cfg.RejectionTracker; r != nil && sess.ctx.Err() == nil {
-		r.SetRejections(sess.id, sess.identity.Subject(), sess.AgentName(), reasons)
+		r.SetRejections(sess.id, sess.identity.Subject(), sess.AgentName(), list)
 	}
 }
 

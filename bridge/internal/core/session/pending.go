@@ -1,6 +1,7 @@
 package session
 
 import (
+	"maps"
 	"slices"
 	"sync"
 
@@ -15,13 +16,13 @@ import (
 // pendingAccounts holds the accounts that each loop must visit.
 type pendingAccounts struct {
 	verdicts, fences dirty.Set
+	// unaccepted holds the accounts with a waiting or rejected declaration. They are visited less often.
+	unaccepted dirty.Set
 }
 
 // observeEvent records a change in a session. The change may be based on state that a loop has already seen replaced.
 func (p *pendingAccounts) observeEvent(n link.Note) {
 	switch n.What {
-	case link.NoteAccepted, link.NoteRefused, link.NoteWithdrawn:
-		p.verdicts.Add(n.Account)
 	case link.NoteAttached, link.NoteContinued:
 		p.fences.Add(n.Account)
 	default: // No loop depends on the other events.
@@ -71,4 +72,10 @@ func (x *declarerIndex) find(account string) []declarer {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return slices.Clone(x.byAccount[account])
+}
+
+func (x *declarerIndex) names() []string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return slices.Collect(maps.Keys(x.byAccount))
 }

@@ -154,11 +154,11 @@ func (a *actionRunner) otherAgentsServing(ctx context.Context, account string) (
 // the agent declares the account again before the delay has elapsed.
 func (sess *session) scheduleReconnectToRedeclare(account string) {
 	sess.mu.Lock()
-	delete(sess.declaredAccounts, account)
+	delete(sess.verdicts, account)
 	sess.mu.Unlock()
 	timer := time.AfterFunc(redeclareDelayFactor*sess.service.cfg.ReconnectGracePeriod, func() {
 		sess.mu.Lock()
-		_, declared := sess.declaredAccounts[account]
+		_, declared := sess.verdicts[account]
 		sess.mu.Unlock()
 		if !declared {
 			sess.updateStateMachine(func(now time.Time) {

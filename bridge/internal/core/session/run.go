@@ -28,7 +28,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer fences.Stop()
 	for {
 		changed := s.cfg.Accounts.Changed()
-		s.reevaluateStaleSessions()
+		s.redeclareOutdated()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -39,7 +39,7 @@ func (s *Service) Run(ctx context.Context) error {
 			}
 		case <-fences.C:
 			s.checkFences(ctx)
-			s.retryManagerRejections()
+			s.pending.verdicts.Add(s.pending.unaccepted.Take()...) // Time alone can change a rejection.
 			s.Settings.Check(time.Now())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/resync"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
@@ -89,9 +90,8 @@ type session struct {
 	draining, agentStopping bool
 	agent                   *linkv1.Agent
 	helloHandled            bool
-	// declaredAccounts holds the accounts that the agent has declared. The value is true if a user had returned the
-	// account to Clouddriver's built-in provider when the registry last evaluated it.
-	declaredAccounts map[string]bool
+	// verdicts holds the latest verdict on each declared account. It is the zero value before the first one.
+	verdicts map[string]accounts.Verdict
 	// isDeclaring is true until the registry has processed the latest declarations.
 	isDeclaring    bool
 	resyncs        resync.Tracker

@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -98,26 +97,6 @@ func addIdleSession(t *testing.T, s *Service, instance string, capability link.C
 	sess.agent = &linkv1.Agent{Instance: instance, Capability: uint32(capability)}
 	s.sessionsBySecret[sess.secret] = sess
 	return sess
-}
-
-func TestReevaluateRejectedAccounts_SkipsAcceptedAccounts(t *testing.T) {
-	for _, isAccepted := range []bool{true, false} {
-		s := newUnloadedService()
-		sess := addIdleSession(t, s, "i", link.Current)
-		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.DeclareDone(now, nil, nil) })
-		sess.pendingActions = nil
-		sess.declaredAccounts = map[string]bool{"a": false}
-		sess.accounts.ensure("a").isAccepted = isAccepted
-
-		s.ReevaluateRejectedAccounts()
-		isReevaluated := slices.ContainsFunc(sess.pendingActions, func(action link.Action) bool {
-			_, isDeclare := action.(link.Declare)
-			return isDeclare
-		})
-		if isReevaluated == isAccepted {
-			t.Errorf("accepted %t: got the actions %v", isAccepted, sess.pendingActions)
-		}
-	}
 }
 
 func TestAccessReport_OutlastsClusterInfoWithoutReport(t *testing.T) {

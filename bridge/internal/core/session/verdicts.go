@@ -1,165 +1,123 @@
 package session
 
 import (
+	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file evaluates the sessions' accounts again after the registry has changed.
+// This file keeps each session's verdicts equal to the registry's decision. It has no rules of its own: after any
+// change to a name, the registry decides again, and a session with another result declares its accounts again.
 
-// RemoveAccount makes all sessions stop serving an account that is being removed. A session normally also discards the
-// agent's declaration of the account. It keeps the declaration in two cases:
-//   - A user has returned the account to Clouddriver's built-in provider. The declaration is rejected but kept, so that
-//     it can be accepted again if the user resumes the account. The agent would not declare it a second time.
-//   - The declaration was already rejected, because the account name belonged to another cluster or was denied to a
-//     manager. That name is about to become available.
-func (s *Service) RemoveAccount(account string) {
-	_, isReturned := s.cfg.Accounts.ReturnedAccounts()[account]
-	entry, _ := s.cfg.Accounts.Get(account)
-	for _, sess := range s.allSessions() {
-		if !isReturned && s.cfg.Accounts.HasClusterConflict(account, sess.InstanceID()) {
-			continue
-		}
-		served := sess.servesAccount(account)
-		if !isReturned && !served && sess.identity.ActsForManager() {
-			continue // retryManagerRejections accepts the declaration after the removal.
-		}
-		sess.updateStateMachine(func(now time.Time) {
-			if isReturned {
-				sess.stateMachine.Reconsider(now)
-				return
-			}
-			sess.stateMachine.Removed(now, account)
-		})
-		if served && !isReturned && entry.Declaration.GetDynamic() == 0 {
-			sess.scheduleReconnectToRedeclare(account)
-		}
-	}
-}
-
-// reevaluateStaleSessions checks a session's accounts against the registry again if the earlier decision to accept or
-// reject one of them is out of date. That is the case if:
-//   - a user has handed the account back to Clouddriver's built-in provider, or has reversed that
-//   - an accepted account is missing from the registry, or a database restore has reverted its row
-//   - the account's name no longer belongs to another cluster, or the reason for that rejection has changed
-//   - an accepted account has moved to another cluster
-//   - an operator's agent has taken an account of a manager's agent into a foreign group
-func (s *Service) reevaluateStaleSessions() {
+// redeclareOutdated visits the names that have changed.
+func (s *Service) redeclareOutdated() {
 	if !s.cfg.Accounts.IsComplete() {
 		return
 	}
 	changed := s.cfg.Accounts.TakeChangedNames()
+	if i := slices.Index(changed, accounts.AnyUnacceptedName); i >= 0 {
+		changed = slices.Delete(changed, i, i+1)
+		s.pending.verdicts.Add(s.pending.unaccepted.Take()...)
+	}
 	s.pending.verdicts.Add(changed...)
 	s.Settings.MarkChanged(changed...)
-	s.reconsiderPending(func(d declarer) bool { return d.session.hasStaleVerdict(d.declaration) })
-}
 
-// reconsiderPending evaluates the accounts of each session again for which isDue selects a pending declaration. An
-// account stays pending until all of its declarations are accepted and current.
-func (s *Service) reconsiderPending(isDue func(declarer) bool) {
 	due := map[*session]bool{}
 	for _, account := range s.pending.verdicts.Take() {
 		for _, d := range s.declarers.find(account) {
-			if d.session.isUnaccepted(account) || d.session.hasStaleVerdict(d.declaration) {
-				s.pending.verdicts.Add(account)
-			}
-			if isDue(d) {
+			if d.session.hasOutdatedVerdict(account) {
 				due[d.session] = true
 			}
 		}
 	}
 	for sess := range due {
-		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
+		sess.redeclare()
 	}
 }
 
-// hasStaleVerdict reports whether one of the cases of reevaluateStaleSessions applies to a declaration.
-func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
-	registry := sess.service.cfg.Accounts
-	account := d.GetName()
-	isLost := registry.IsLostToForeignGroup(sess.identity, sess.service.cfg.DynamicAccounts, account)
-	isOutdated := registry.IsRejectionOutdated(sess.service.cfg.DynamicAccounts, account, sess.InstanceID())
-
+// hasOutdatedVerdict also schedules the next visit of an account that is not accepted.
+func (sess *session) hasOutdatedVerdict(account string) bool {
 	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	if isLost && sess.accounts.get(account).isAccepted {
-		return true
+	verdict := sess.verdicts[account]
+	isServed, isDeclaring := sess.accounts.get(account).isAccepted, sess.isDeclaring
+	sess.mu.Unlock()
+	if isDeclaring || verdict.AccountVerdict == nil {
+		return false // recordVerdicts schedules the next visit.
 	}
-	if sess.servesFormerCluster(d) {
-		return true
+	if verdict.GetAccepted() && !isServed {
+		return false // The account was withdrawn or removed.
 	}
-	wasReturned, isDeclared := sess.declaredAccounts[account]
-	if !isDeclared {
-		return false
+	if !verdict.GetAccepted() {
+		sess.service.pending.unaccepted.Add(account)
 	}
-	if isOutdated {
-		return true
-	}
-	isRowLost := !registry.Has(account) || registry.NeedsRepair(account)
-	if sess.accounts.get(account).isAccepted && isRowLost {
-		return true
-	}
-	return registry.IsReturned(account) != wasReturned || registry.IsConflictResolved(account, sess.agent.GetInstance())
+	return sess.service.cfg.Accounts.IsOutdated(verdict)
 }
 
-// servesFormerCluster reports whether the session serves an account that has since moved to another cluster or agent.
-// The caller must hold sess.mu.
-func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
-	if !sess.accounts.get(d.GetName()).isAccepted {
-		return false
-	}
-	return !sess.service.cfg.Accounts.MatchesBinding(d, sess.identity.AgentKey())
+func (sess *session) redeclare() {
+	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
 }
 
-// retryManagerRejections checks the rejected accounts of managers' agents again. Their limits depend on groups and on
-// the owners of accounts, which any bridge can change.
-func (s *Service) retryManagerRejections() {
-	s.reconsiderPending(func(d declarer) bool {
-		return d.session.identity.ActsForManager() && d.session.isUnaccepted(d.declaration.GetName())
-	})
-}
+// RecheckVerdicts visits all names at the registry's next notification. Call it when the groups change.
+func (s *Service) RecheckVerdicts() { s.pending.verdicts.Add(s.declarers.names()...) }
 
-// isUnaccepted reports whether the agent declares an account that is not accepted.
-func (sess *session) isUnaccepted(account string) bool {
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	_, isDeclared := sess.declaredAccounts[account]
-	return isDeclared && !sess.accounts.get(account).isAccepted
-}
-
-// ReevaluateAccounts checks the accounts of all sessions against the registry, and notifies the agents which accounts
-// are accepted. Call it when the bridge configuration changes.
+// ReevaluateAccounts declares the accounts of all sessions again. Call it after a change of what the registry stores
+// for an unchanged declaration, or sends with its verdict, such as a policy.
 func (s *Service) ReevaluateAccounts() {
 	for _, sess := range s.allSessions() {
-		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
+		sess.redeclare()
 	}
 }
 
-// ReevaluateRejectedAccounts is like ReevaluateAccounts, but skips the sessions whose accounts are all accepted.
-func (s *Service) ReevaluateRejectedAccounts() {
-	for _, sess := range s.allSessions() {
-		sess.updateStateMachine(func(now time.Time) {
-			for account := range sess.declaredAccounts {
-				if !sess.accounts.get(account).isAccepted {
-					sess.stateMachine.Reconsider(now)
-					return
-				}
-			}
-		})
+// RemoveAccount makes all sessions stop serving an account that is being removed. They also discard its declaration,
+// which would otherwise add the account again. A declaration that is or will be rejected is kept for a later decision,
+// because the agent would not send it a second time.
+func (s *Service) RemoveAccount(account string) {
+	isReturned := s.cfg.Accounts.IsReturned(account)
+	for _, d := range s.declarers.find(account) {
+		sess := d.session
+		if isReturned {
+			sess.redeclare()
+			continue
+		}
+		if verdict := sess.lastVerdict(account); verdict.AccountVerdict != nil && !verdict.GetAccepted() {
+			continue
+		}
+		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Removed(now, account) })
+		if d.declaration.GetDynamic() == 0 {
+			sess.scheduleReconnectToRedeclare(account)
+		}
 	}
 }
 
-// recordDeclaredAccounts records the accounts that the agent has declared. For each account, it also records whether
-// the account is in returned, the accounts that were handed back to Clouddriver's built-in provider.
-func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, returned map[string]time.Time) {
+// lastVerdict returns the zero value if the account has no verdict.
+func (sess *session) lastVerdict(account string) accounts.Verdict {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.verdicts[account]
+}
+
+// recordDeclaredAccounts records the accounts that the agent has declared. They keep their previous verdicts.
+func (sess *session) recordDeclaredAccounts(declared []*linkv1.Account) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.isDeclaring = true
-	sess.service.declarers.set(sess, accounts)
-	sess.declaredAccounts = make(map[string]bool, len(accounts))
-	for _, a := range accounts {
-		_, sess.declaredAccounts[a.GetName()] = returned[a.GetName()]
-		sess.service.pending.verdicts.Add(a.GetName())
+	sess.service.declarers.set(sess, declared)
+	previous := sess.verdicts
+	sess.verdicts = make(map[string]accounts.Verdict, len(declared))
+	for _, d := range declared {
+		sess.verdicts[d.GetName()] = previous[d.GetName()]
+	}
+}
+
+// recordVerdicts also schedules a visit, because a name may have changed during its decision. The caller must hold
+// sess.mu.
+func (sess *session) recordVerdicts(verdicts []accounts.Verdict) {
+	for _, verdict := range verdicts {
+		if _, isDeclared := sess.verdicts[verdict.GetAccount()]; isDeclared {
+			sess.verdicts[verdict.GetAccount()] = verdict
+			sess.service.pending.verdicts.Add(verdict.GetAccount())
+		}
 	}
 }

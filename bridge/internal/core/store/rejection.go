@@ -16,6 +16,11 @@ type Rejection struct {
 	Agent, Reason             string
 	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
 	LoadFailure reasoncode.Code
+	// Verdict is WaitingForHandover or DeclarationRejected. It is empty for a load failure, and in the rows of bridges of
+	// 0.6.0 and earlier.
+	Verdict reasoncode.Code
+	// Blockers has the comma-separated subjects of the differences that keep the agent waiting.
+	Blockers string
 	// RejectedAt is when the bridge rejected the account, in Unix milliseconds.
 	RejectedAt int64
 	// BridgeDead is true if the rejecting bridge no longer sends heartbeats.
@@ -27,12 +32,13 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 	type row struct {
 		Rejection
 
-		code sql.NullString
+		code, verdict, blockers sql.NullString
 	}
 	rows, err := queryList(ctx, s, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, r.load_failure,
- COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
+ r.verdict, r.blockers, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
  FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(r *row) []any {
-		return []any{&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.RejectedAt, &r.code, &r.BridgeDead}
+		return []any{&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.RejectedAt, &r.code, &r.verdict,
+			&r.blockers, &r.BridgeDead}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list rejected accounts: %w", err)
@@ -40,6 +46,10 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 	list := make([]Rejection, 0, len(rows))
 	for _, r := range rows {
 		r.LoadFailure = decodeReasonCode(r.code, r.Reason)
+		r.Verdict = decodeReasonCode(r.verdict, r.Reason)
+		if r.Verdict != "" {
+			r.Blockers = r.blockers.String
+		}
 		list = append(list, r.Rejection)
 	}
 	return list, nil
@@ -49,17 +59,18 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
 	list = upsertable(s, list, func(r Rejection) []string { return []string{r.Bridge, r.Identity, r.Account} })
 	for part := range slices.Chunk(list, maxStatementRows) {
-		args := make([]any, 0, 7*len(part))
+		args := make([]any, 0, 9*len(part))
 		for _, r := range part {
 			args = append(args, r.Bridge, r.Identity, r.Account, r.Agent, r.Reason, r.RejectedAt,
-				encodeReasonCode(r.LoadFailure, r.Reason))
+				encodeReasonCode(r.LoadFailure, r.Reason), encodeReasonCode(r.Verdict, r.Reason), r.Blockers)
 		}
 		if _, err := s.db.ExecContext(ctx,
 			s.pick("REPLACE", "INSERT")+` INTO fairlead_refused
- (bridge, identity, account, agent, reason, since, load_failure) VALUES `+
-				strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?)`, len(part))[2:]+
+ (bridge, identity, account, agent, reason, since, load_failure, verdict, blockers) VALUES `+
+				strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, ?)`, len(part))[2:]+
 				s.pick("", ` ON CONFLICT (bridge, identity, account) DO UPDATE SET agent = excluded.agent,
- reason = excluded.reason, since = excluded.since, load_failure = excluded.load_failure`), args...); err != nil {
+ reason = excluded.reason, since = excluded.since, load_failure = excluded.load_failure,
+ verdict = excluded.verdict, blockers = excluded.blockers`), args...); err != nil {
 			return fmt.Errorf("cannot store rejected accounts: %w", err)
 		}
 	}

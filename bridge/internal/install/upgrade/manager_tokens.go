@@ -7,7 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/ownership"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -49,7 +49,7 @@ func checkManagerTokens(tokens []ownership.ManagerToken, groups []groupspec.Spec
 func foreignGroupsOf(token ownership.ManagerToken, groups []groupspec.Spec) (names []string) {
 	for _, g := range groups {
 		isReachable := slices.ContainsFunc(token.AccountPatterns, func(p string) bool { return canSelect(g, p) })
-		if isReachable && accounts.IsForeignGroup(token.RolePatterns, g) {
+		if isReachable && decision.IsForeignGroup(token.RolePatterns, g) {
 			names = append(names, g.Name)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/definitions"
@@ -204,7 +204,7 @@ func (f PlanInput) newStep(name string, armoryAccount store.ArmoryAccount, inTab
 
 // planAccount decides what to do with an account. armoryAccount is valid only if inTable is true.
 func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bool, e AccountEntry) Step {
-	if problem := accounts.CheckName(s.Name); problem != "" {
+	if problem := decision.CheckName(s.Name); problem != "" {
 		return s.markBlocked(reasoncode.InvalidConfiguration, problem,
 			"add the account under a different name with \"fairlead account add\", and update references to it")
 	}

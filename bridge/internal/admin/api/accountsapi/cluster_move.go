@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/internal/clusterid"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -17,7 +18,7 @@ import (
 func (h *ReplacementHandler) AllowClusterMove(ctx context.Context,
 	r *connect.Request[adminv1.AllowClusterMoveRequest]) (*connect.Response[adminv1.AllowClusterMoveResponse], error) {
 	name, cluster := r.Msg.GetName(), r.Msg.GetCluster()
-	if problem := accounts.CheckName(name); problem != "" {
+	if problem := decision.CheckName(name); problem != "" {
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New(problem))
 	}
 	if !clusterid.IsValid(cluster) {

@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/admin"
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
 	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -34,7 +34,7 @@ type ReplacementHandler struct {
 func (h *ReplacementHandler) AllowReplacement(ctx context.Context,
 	r *connect.Request[adminv1.AllowReplacementRequest]) (*connect.Response[adminv1.AllowReplacementResponse], error) {
 	name, p := r.Msg.GetName(), r.Msg.GetPermissions()
-	problem := accounts.CheckName(name)
+	problem := decision.CheckName(name)
 	switch {
 	case proto.Size(p) > maxStatedRolesBytes:
 		problem = fmt.Sprintf("permissions: the roles have %d bytes, and the limit is %d", proto.Size(p), maxStatedRolesBytes)
@@ -56,8 +56,7 @@ func (h *ReplacementHandler) AllowReplacement(ctx context.Context,
 		stated = permission.New(map[string][]string{"READ": p.GetRead(), "WRITE": p.GetWrite(),
 			"EXECUTE": p.GetWrite(), "CREATE": p.GetWrite()}, nil)
 	}
-	current, _ := h.Registry.Find(ctx, name)
-	reason, err := h.Registry.BuiltIn().Approve(ctx, name, stated, r.Msg.GetApprove(), current.Declaration)
+	reason, err := h.Registry.AllowReplacement(ctx, name, stated, r.Msg.GetApprove())
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -121,12 +120,13 @@ func (h *ReplacementHandler) inheritedSettings(ctx context.Context, name string,
 
 func (h *ReplacementHandler) checkPermissions(ctx context.Context, name string, p *adminv1.AccountPermissions) error {
 	declared := permission.New(map[string][]string{"READ": p.GetRead(), "WRITE": p.GetWrite()}, nil)
-	reason, err := h.Registry.BuiltIn().Check(ctx, builtin.NewRequest(name, declared, h.Registry.Declaration(name)))
+	verdict, err := h.Registry.Decide(ctx,
+		decision.Declaration{Source: decision.FromJoin, Name: name, Permissions: declared})
 	if err != nil {
 		return respond.Unavailable(err)
 	}
-	if reason != "" {
-		return connect.NewError(connect.CodeAlreadyExists, errors.New(reason))
+	if verdict.Outcome != decision.Accepted {
+		return connect.NewError(connect.CodeAlreadyExists, errors.New(verdict.Reason))
 	}
 	return nil
 }

@@ -1,4 +1,5 @@
-// Package builtin decides who owns a name that both Fairlead and one of Clouddriver's built-in accounts use.
+// Package builtin records Clouddriver's built-in accounts, and who owns a name that Fairlead also uses. Package
+// decision has the rules for such a name.
 //
 // A name reservation records that a name belongs to an agent account or a group. Without a reservation, an account or
 // group is tentative: the plugin loads it only if no built-in account has its name. The plugin therefore protects
@@ -7,8 +8,6 @@
 // Invariants:
 //   - A reservation comes from an operator's approval, an adoption, a migration or an upgrade, or from the plugin's
 //     report that Clouddriver loaded the account while the name was free. An agent cannot request one.
-//   - A replacement gains no permission that the built-in account lacks, unless a user stated that permission.
-//   - An approved agent gets the name only after package handover has found that it matches the built-in account.
 //   - The reported accounts stay known while Clouddriver is down.
 //   - Only a report that was sent or renewed during a wait confirms an owner.
 //   - A stored report has the values of inherited properties only.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"hash/fnv"
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/dirty"
@@ -45,7 +45,13 @@ type Account struct {
 	Owner Owner `json:"owner,omitempty"`
 	// Settings is the result of EncodeSettings. It is empty if the settings are unknown.
 	Settings json.RawMessage `json:"settings,omitempty"`
+
+	// isOnlyCached is true if the account is known only from its cached rows.
+	isOnlyCached bool
 }
+
+// IsKubernetes reports whether an agent could serve the account.
+func (a Account) IsKubernetes() bool { return a.Provider == kubernetes }
 
 func (a Account) String() string { return fmt.Sprintf("built-in account %q (%s)", a.Name, a.Provider) }
 
@@ -59,19 +65,14 @@ type Options struct {
 	ApplicationsTable string
 	// GroupNames returns the names of all groups, in a new slice.
 	GroupNames func() []string
-	// IsServedByArmory reports whether the Armory Scale Agent serves an account now.
-	IsServedByArmory func(ctx context.Context, name string) (bool, error)
-	// OnChange is called after the built-in accounts or the reservations have changed. reconsider is true if the change
-	// may admit an account that was rejected.
-	OnChange func(reconsider bool)
+	// OnChange is called after the built-in accounts or the reservations have changed.
+	OnChange func()
 }
 
 // Index holds the built-in accounts and the reservations. It is safe for concurrent use.
 type Index struct {
 	opts     Options
 	replicas *replicaReader
-	// hasRejected is true if an agent was rejected since the last call of OnChange.
-	hasRejected atomic.Bool
 	// updateLock serializes updates, so that an older result cannot replace a newer one. It is a channel so that
 	// waiting for it can be canceled. It guards reservationsCursor and cachedNames.
 	updateLock         chan struct{}
@@ -86,13 +87,17 @@ type Index struct {
 	reportsDigest string
 	reported      map[string][]Account // by folded name
 	reservations  map[store.ReservationKey]string
+	// reportVersions has a checksum for each key of reported. reservationVersions has, for each reserved account, the
+	// value of reservationChanges when its reservation was last read or written.
+	reportVersions, reservationVersions map[string]uint64
+	reservationChanges                  uint64
 }
 
 // New returns an empty index. Load must succeed before accounts are listed or admitted.
 func New(opts Options) *Index {
 	return &Index{opts: opts, updateLock: make(chan struct{}, 1), reservations: map[store.ReservationKey]string{},
 		reservationsCursor: store.ChangeCursor{Kind: store.ReservationChanges, Digest: opts.Store.ReservationsDigest},
-		replicas:           newReplicaReader(opts.Store.BuiltInReplicas)}
+		replicas:           newReplicaReader(opts.Store.BuiltInReplicas), reservationVersions: map[string]uint64{}}
 }
 
 // Load reads the database. After an upgrade, it also gives the configured groups their reservations, which the
@@ -146,6 +151,10 @@ func (x *Index) reloadAllReservations(ctx context.Context) (mayHaveChanged bool,
 	defer x.mu.Unlock()
 	mayHaveChanged = len(reservations)+len(x.reservations) > 0 // A handover can change without its reason.
 	x.reservations = reservations
+	clear(x.reservationVersions)
+	for key := range reservations {
+		x.updateReservationVersion(key.Name)
+	}
 	x.changedNames.Add(allNames)
 	return mayHaveChanged, nil
 }
@@ -162,8 +171,32 @@ func (x *Index) reloadReservations(ctx context.Context, names []string) (mayHave
 		delete(x.reservations, store.ReservationKey{Name: name, IsGroup: true})
 	}
 	maps.Copy(x.reservations, reservations)
+	for _, name := range names {
+		x.updateReservationVersion(name)
+	}
 	x.changedNames.Add(names...)
 	return len(names) > 0, nil
+}
+
+// updateReservationVersion records that the reservation of an account may have changed. The caller must hold x.mu.
+func (x *Index) updateReservationVersion(name string) {
+	if x.reservations[store.ReservationKey{Name: name}] == "" {
+		delete(x.reservationVersions, name)
+		return
+	}
+	x.reservationChanges++
+	x.reservationVersions[name] = x.reservationChanges
+}
+
+// checksums returns a checksum of the accounts of each name.
+func checksums(reported map[string][]Account) map[string]uint64 {
+	sums := make(map[string]uint64, len(reported))
+	for name, accounts := range reported {
+		sum := fnv.New64a()
+		_ = json.NewEncoder(sum).Encode(accounts) // The accounts were decoded from JSON.
+		sums[name] = sum.Sum64()
+	}
+	return sums
 }
 
 // refreshReports reads the reports if they have changed, and reports whether there are any.
@@ -191,9 +224,11 @@ func (x *Index) refreshReports(ctx context.Context) (bool, error) {
 				reported[key] = append(reported[key], a)
 			}
 		}
+		versions := checksums(reported)
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.reported, x.reportsDigest = reported, digest
+		x.reportVersions = versions
 		x.changedNames.Add(allNames)
 		return true, nil
 	})
@@ -208,7 +243,7 @@ func (x *Index) update(ctx context.Context, apply func() (changed bool, err erro
 	changed, err := apply()
 	<-x.updateLock
 	if changed {
-		x.opts.OnChange(x.hasRejected.Swap(false))
+		x.opts.OnChange()
 	}
 	return err
 }
@@ -224,6 +259,7 @@ func (x *Index) cacheReservation(ctx context.Context, key store.ReservationKey, 
 		if reason == "" {
 			delete(x.reservations, key)
 		}
+		x.updateReservationVersion(key.Name)
 		return true, nil
 	})
 }
@@ -357,5 +393,5 @@ func (x *Index) find(ctx context.Context, name string) ([]Account, error) {
 	if cached, err := x.opts.Store.IsCachedByClouddriver(ctx, x.opts.ApplicationsTable, name); err != nil || !cached {
 		return nil, err
 	}
-	return []Account{{Name: name, Provider: kubernetes}}, nil
+	return []Account{{Name: name, Provider: kubernetes, isOnlyCached: true}}, nil
 }

@@ -11,7 +11,7 @@ import (
 func TestRefresh_FollowsTheReservationsOfOtherBridges(t *testing.T) {
 	s := storetest.Migrated(t).Open(t)
 	hasChanged := false
-	x := New(Options{Store: s, OnChange: func(bool) { hasChanged = true }})
+	x := New(Options{Store: s, OnChange: func() { hasChanged = true }})
 	ctx := t.Context()
 	must.NoError(t, x.Refresh(ctx))
 	key := store.ReservationKey{Name: "prod"}

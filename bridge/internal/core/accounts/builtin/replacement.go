@@ -3,89 +3,41 @@ package builtin
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/inherit"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/permission"
-	"github.com/fairlead/fairlead/internal/shell"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Approve allows an agent to replace a built-in account once the two match. It returns the reason if that is not
-// possible. stated lists the permissions that the replacement may add, and subjects lists the differences that do not
-// block it. current is the agent's stored declaration, or nil.
-func (x *Index) Approve(ctx context.Context, name string, stated permission.Set, subjects []string,
-	current *linkv1.Account) (reason string, err error) {
-	found, err := x.find(ctx, name)
-	if err != nil {
-		return "", err
-	}
-	if reason := notReplaceableReason(name, found); reason != "" {
-		return reason, nil
-	}
-	approval, err := x.Approval(ctx, name)
-	if err != nil {
-		return "", err
-	}
-	if current != nil && approval.reservation.Reason == "" {
-		// A reservation would give the name to the stored declaration without a comparison.
-		return fmt.Sprintf("an agent declared %q before Clouddriver reported the built-in account; check that "+
-			"Clouddriver is running, and try again in a few seconds", name), nil
-	}
-
-	stored := approval.reservation
-	approval.extend(stated, subjects)
-	r := Request{Name: name}
-	if current != nil { // The reservation applies to the stored declaration immediately.
-		r.Permissions = permission.FromAccount(current)
-	}
-	if reason := decide(r, found, approval.grantedReservation()); reason != "" {
-		return reason, nil
-	}
-	if approval.grantedReservation() == stored {
-		return "", nil // A write could undo the result of a concurrent comparison.
-	}
-	return "", x.Grant(ctx, approval)
-}
-
-// extend adds approved subjects. It also replaces the stated permissions, unless the operator only added subjects.
-func (a *Approval) extend(stated permission.Set, subjects []string) {
+// Extend returns a granted approval with more approved subjects. stated lists the permissions that the replacement may
+// add. It replaces the earlier ones, unless the operator only added subjects. isChanged is false if a has all of that.
+func (a Approval) Extend(stated permission.Set, subjects []string) (next Approval, isChanged bool) {
+	next = a
+	next.Approved = slices.Clone(a.Approved)
 	if isStated(stated) || len(subjects) == 0 {
 		text, _ := json.Marshal(stated) // A set consists of strings.
-		a.reservation.PermissionsJSON = string(text)
-		a.Approved = slices.DeleteFunc(a.Approved, func(subject string) bool { return subject == inherit.Permissions })
+		next.reservation.PermissionsJSON = string(text)
+		next.Approved = slices.DeleteFunc(next.Approved, func(s string) bool { return s == inherit.Permissions })
 	}
 	if isStated(stated) {
-		a.Approved = append(a.Approved, inherit.Permissions)
+		next.Approved = append(next.Approved, inherit.Permissions)
 	}
-	a.Approved = append(a.Approved, subjects...)
-	slices.Sort(a.Approved)
-	a.Approved = slices.Compact(a.Approved)
-	a.Blockers = nil // The next comparison finds those that remain.
+	next.Approved = append(next.Approved, subjects...)
+	slices.Sort(next.Approved)
+	next.Approved = slices.Compact(next.Approved)
+	next.Blockers = nil // The next comparison finds those that remain.
+
+	next.reservation = next.grantedReservation()
+	return next, next.reservation != a.reservation
 }
 
 // IsReplaceable reports whether Clouddriver has a Kubernetes account with exactly this name.
 func (x *Index) IsReplaceable(ctx context.Context, name string) (bool, error) {
 	found, err := x.find(ctx, name)
 	return slices.ContainsFunc(found, func(a Account) bool { return a.isReplaceableBy(name) }), err
-}
-
-// notReplaceableReason returns why an account with this name can replace none of the found accounts, or "".
-func notReplaceableReason(name string, found []Account) string {
-	switch {
-	case len(found) == 0:
-		return fmt.Sprintf("no built-in account is named %q; check the name, and that Clouddriver runs with a "+
-			"current plugin", name)
-	case slices.ContainsFunc(found, func(a Account) bool { return a.isReplaceableBy(name) }):
-		return ""
-	case found[0].Provider != kubernetes:
-		return fmt.Sprintf("%s cannot be replaced, because agents serve only Kubernetes accounts", found[0])
-	}
-	return fmt.Sprintf(`name: %q must match %s exactly; run "fairlead account allow-replacement %s"`, name, found[0],
-		shell.Quote(found[0].Name))
 }
 
 // RetainReservation keeps the reservation of an account that is being returned, so that a user can resume the account.

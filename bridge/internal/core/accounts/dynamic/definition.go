@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/labels"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -156,7 +156,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 			}
 		}
 	}
-	if problem := accounts.CheckName(d.Name); problem != "" {
+	if problem := decision.CheckName(d.Name); problem != "" {
 		return d, errors.New(problem)
 	}
 	switch {

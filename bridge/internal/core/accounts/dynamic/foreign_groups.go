@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -28,7 +28,7 @@ func (s *Service) checkForeignGroups(ctx context.Context, req ChangeRequest, row
 		}
 	}
 
-	candidates := []accounts.Candidate{candidateOf(next)}
+	candidates := []decision.Candidate{candidateOf(next)}
 	if !isNewOrInactive(row) {
 		candidates = append(candidates, candidateOf(row))
 	}
@@ -36,7 +36,7 @@ func (s *Service) checkForeignGroups(ctx context.Context, req ChangeRequest, row
 		return err
 	}
 
-	reason := accounts.ForeignGroupReason
+	reason := decision.ForeignGroupReason
 	if next.Zone == "" {
 		reason += " (an account without a zone matches every zone)"
 	}
@@ -55,8 +55,8 @@ func changesMember(row, next store.DynamicAccount) bool {
 	return isActivated || isRedefined || row.Zone != next.Zone || !maps.Equal(row.Labels, next.Labels)
 }
 
-func candidateOf(row store.DynamicAccount) accounts.Candidate {
-	return accounts.Candidate{Name: row.Name, Zone: row.Zone, Labels: row.Labels, MayHaveAnyZone: row.Zone == ""}
+func candidateOf(row store.DynamicAccount) decision.Candidate {
+	return decision.Candidate{Name: row.Name, Zone: row.Zone, Labels: row.Labels, MayHaveAnyZone: row.Zone == ""}
 }
 
 // changesDestination reports whether a new kubeconfig may differ from the stored one in more than its credentials.
@@ -100,7 +100,7 @@ func (s *Service) withholdForeignMembers(ctx context.Context, due map[string][]*
 		row, _ := s.Get(name)
 		var allowed []*sessionState
 		for _, sess := range sessions {
-			candidate := accounts.Candidate{Name: name, Zone: sess.Agent.GetZone(), Labels: row.Labels}
+			candidate := decision.Candidate{Name: name, Zone: sess.Agent.GetZone(), Labels: row.Labels}
 			reason, err := s.opts.Registry.CheckAssignment(ctx, sess.Identity, candidate)
 			if err != nil {
 				return err

@@ -56,16 +56,11 @@ type ChangeRequest struct {
 // Add stores a new account. The account starts as TO_MIGRATE if activate is true, and as INACTIVE otherwise.
 func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, activate bool) (store.DynamicAccount,
 	error) {
-	if err := s.checkNameAvailable(d.Name); err != nil {
+	if err := s.checkNotDefined(d.Name); err != nil {
 		return store.DynamicAccount{}, err
 	}
-	if reason, err := s.opts.Registry.CheckGroupNameConflict(ctx, d.Name); err != nil {
-		return store.DynamicAccount{}, err
-	} else if reason != "" {
-		// The %.0w verb wraps ErrNameInUse without printing its message.
-		return store.DynamicAccount{}, fmt.Errorf("%s%.0w", reason, ErrNameInUse)
-	}
-	if err := s.checkBuiltInName(ctx, req, d, nil); err != nil {
+	needsComparison, err := s.decideName(ctx, req, d, nil)
+	if err != nil {
 		return store.DynamicAccount{}, err
 	}
 	if d.KeepKubeconfig {
@@ -91,9 +86,11 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 		s.checkForeignGroups(ctx, req, store.DynamicAccount{}, row, nil)); err != nil {
 		return store.DynamicAccount{}, err
 	}
-	placement, err := s.checkHandover(ctx, req, &d, row)
-	if err != nil {
-		return store.DynamicAccount{}, err
+	var placement string
+	if needsComparison {
+		if placement, err = s.checkHandover(ctx, req, &d, row); err != nil {
+			return store.DynamicAccount{}, err
+		}
 	}
 	row.Definition = d.AgentConfigJSON
 	if activate {
@@ -124,22 +121,13 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	return row, err
 }
 
-// checkNameAvailable returns an error if a new account cannot use name.
-func (s *Service) checkNameAvailable(name string) error {
-	s.mu.Lock()
-	loaded := s.loaded
-	_, exists := s.rows[name]
-	s.mu.Unlock()
-	switch registered, found := s.opts.Registry.Get(name); {
-	case !loaded:
-		return ErrNotLoaded
-	case exists:
+// checkNotDefined returns an error unless the name is known to have no dynamic account.
+func (s *Service) checkNotDefined(name string) error {
+	account, err := s.Describe(name)
+	if account.Exists {
 		return fmt.Errorf("account %q: %w", name, ErrExists)
-	case found && registered.Declaration.GetDynamic() == 0:
-		return fmt.Errorf("account %q: %w (agent %s); remove it from that configuration first, or choose another name", name, ErrStaticAccount,
-			registered.DeclaringAgent)
 	}
-	return nil
+	return err
 }
 
 // CreateOrUpdate creates an account or replaces its definition. A new account is activated if activate is true. An
@@ -153,14 +141,17 @@ func (s *Service) CreateOrUpdate(ctx context.Context, req ChangeRequest, d Defin
 		}
 	}
 	row, err = s.updateWithRetry(ctx, req, d.Name, s.replaceEvent(), func(row *store.DynamicAccount) ([]byte, error) {
-		if err := s.checkBuiltInName(ctx, req, d, row); err != nil {
+		needsComparison, err := s.decideName(ctx, req, d, row)
+		if err != nil {
 			return nil, err
 		}
 		if err := d.inheritFrom(*row); err != nil {
 			return nil, err
 		}
-		if _, err := s.checkHandover(ctx, req, &d, *row); err != nil {
-			return nil, err
+		if needsComparison {
+			if _, err := s.checkHandover(ctx, req, &d, *row); err != nil {
+				return nil, err
+			}
 		}
 		return s.applyDefinition(row, req, d)
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
@@ -31,13 +32,13 @@ const (
 
 // Registry is the part of accounts.Registry that a Service uses.
 type Registry interface {
-	HasForeignGroup(ctx context.Context, manager []string, candidates ...accounts.Candidate) (bool, error)
-	CheckAssignment(ctx context.Context, scope accounts.Scope, c accounts.Candidate) (reason string, err error)
+	HasForeignGroup(ctx context.Context, manager []string, candidates ...decision.Candidate) (bool, error)
+	CheckAssignment(ctx context.Context, scope accounts.Scope, c decision.Candidate) (reason string, err error)
 	Get(name string) (accounts.Account, bool)
 	IsComplete() bool
 	Changed() <-chan struct{}
-	// CheckGroupNameConflict returns the reason to reject a new account if a group already has its name.
-	CheckGroupNameConflict(ctx context.Context, name string) (reason string, err error)
+	// Decide returns the verdict on a definition's use of its name.
+	Decide(ctx context.Context, declaration decision.Declaration) (decision.Verdict, error)
 	// BuiltIn returns the index of Clouddriver's built-in accounts.
 	BuiltIn() *builtin.Index
 	// IsReturned reports whether an account was returned to Clouddriver's built-in provider.

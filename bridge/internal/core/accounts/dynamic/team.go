@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/cloudexec"
 	"github.com/fairlead/fairlead/internal/kubeconfig"
@@ -34,14 +34,14 @@ func isTeamOwned(row store.DynamicAccount) bool {
 }
 
 // Describe implements accounts.DynamicAccounts.
-func (s *Service) Describe(name string) (accounts.DynamicAccountInfo, error) {
+func (s *Service) Describe(name string) (decision.DynamicAccount, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.loaded {
-		return accounts.DynamicAccountInfo{}, ErrNotLoaded
+		return decision.DynamicAccount{}, ErrNotLoaded
 	}
 	row, exists := s.rows[name]
-	return accounts.DynamicAccountInfo{Exists: exists, IsTeamOwned: isTeamOwned(row), Labels: row.Labels,
+	return decision.DynamicAccount{Exists: exists, IsTeamOwned: isTeamOwned(row), Labels: row.Labels,
 		Definition: row.Definition}, nil
 }
 

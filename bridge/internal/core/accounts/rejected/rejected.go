@@ -1,5 +1,5 @@
-// Package rejected tracks the accounts that a bridge rejected or an agent cannot load. These accounts may not be in the
-// registry, so they would otherwise be invisible.
+// Package rejected tracks the accounts that wait for a handover, that a bridge rejected, or that an agent cannot load.
+// These accounts may not be in the registry, so they would otherwise be invisible.
 //
 // Each bridge stores the rejections of its own sessions, and reads the rejections of all bridges. The start time of a
 // rejection is kept for a while after its session ends. The start time therefore does not reset when the agent
@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,7 +27,7 @@ const (
 	// pollInterval is how often the database is polled.
 	pollInterval = 5 * time.Second
 	// maxAccountsPerSession limits the rejections that are recorded for one agent. An agent with the wrong token can
-	// have all of its accounts rejected.
+	// have all of its accounts rejected. Waiting accounts do not count, because each has a built-in account.
 	maxAccountsPerSession = 100
 	// rejectionRetention is how long the start time of a rejection is kept after the rejection was last seen.
 	rejectionRetention = 10 * time.Minute
@@ -42,11 +43,18 @@ type Account struct {
 	Since    time.Time
 	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
 	LoadFailure reasoncode.Code
+	// IsWaiting is true if the agent only waits for the handover of a built-in account. Blockers then lists the subjects
+	// of the known differences.
+	IsWaiting bool
+	Blockers  []string
 }
 
 func (a Account) String() string {
 	if a.LoadFailure != "" {
 		return fmt.Sprintf("agent %s cannot load the account: %s", a.Agent, a.Reason)
+	}
+	if a.IsWaiting {
+		return fmt.Sprintf("agent %s is waiting: %s", a.Agent, a.Reason)
 	}
 	return fmt.Sprintf("declared by agent %s but rejected: %s", a.Agent, a.Reason)
 }
@@ -60,6 +68,10 @@ type Store interface {
 
 // Tracker tracks rejected accounts. It is safe for concurrent use.
 type Tracker struct {
+	// AwaitsHandover reports whether a built-in account serves a name. It classifies the rejections of older bridges,
+	// which store no verdict. It may be nil, and must be set before Run.
+	AwaitsHandover func(name string) bool
+
 	store      Store
 	bridgeName string
 	log        *slog.Logger
@@ -94,12 +106,22 @@ func New(s Store, bridge string, log *slog.Logger) *Tracker {
 	}
 }
 
-// SetRejections replaces the rejections of a session. reasons maps each rejected account to the reason.
-func (a *Tracker) SetRejections(session, identity, agent string, reasons map[string]string) {
-	names := slices.Sorted(maps.Keys(reasons))
+// SetRejections replaces the accounts of a session that are not accepted. Each entry needs a Name and a Reason.
+func (a *Tracker) SetRejections(session, identity, agent string, accounts []Account) {
+	accounts = slices.SortedFunc(slices.Values(accounts), func(a, b Account) int { return cmp.Compare(a.Name, b.Name) })
 	var list []store.Rejection
-	for _, name := range names[:min(len(names), maxAccountsPerSession)] {
-		list = append(list, store.Rejection{Account: name, Reason: reasons[name]})
+	rejectedCount := 0
+	for _, account := range accounts {
+		row := store.Rejection{Account: account.Name, Reason: account.Reason, Verdict: reasoncode.DeclarationRejected}
+		if account.IsWaiting {
+			row.Verdict = reasoncode.WaitingForHandover
+			row.Blockers = strings.Join(account.Blockers, ",")
+		} else {
+			rejectedCount++
+		}
+		if account.IsWaiting || rejectedCount <= maxAccountsPerSession {
+			list = append(list, row)
+		}
 	}
 	a.replace(session, identity, agent, list, false)
 }
@@ -253,9 +275,11 @@ func (a *Tracker) IsRejected(identity, account string) bool {
 // List returns the rejections of all bridges, sorted by name and then by age, oldest first.
 func (a *Tracker) List() []Account {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	list := make([]Account, 0, len(a.allRejections))
-	for _, r := range a.allRejections {
+	rows := a.allRejections // The slice is replaced, never modified.
+	a.mu.Unlock()
+
+	list := make([]Account, 0, len(rows))
+	for _, r := range rows {
 		list = append(list, Account{
 			Name:        r.Account,
 			Agent:       r.Agent,
@@ -263,6 +287,8 @@ func (a *Tracker) List() []Account {
 			Reason:      r.Reason,
 			Identity:    r.Identity,
 			LoadFailure: r.LoadFailure,
+			IsWaiting:   a.isWaiting(r),
+			Blockers:    strings.FieldsFunc(r.Blockers, func(c rune) bool { return c == ',' }),
 			Since:       time.UnixMilli(r.RejectedAt),
 		})
 	}
@@ -270,6 +296,13 @@ func (a *Tracker) List() []Account {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.Since.Compare(b.Since))
 	})
 	return list
+}
+
+func (a *Tracker) isWaiting(r store.Rejection) bool {
+	if r.Verdict != "" || r.LoadFailure != "" {
+		return r.Verdict == reasoncode.WaitingForHandover
+	}
+	return a.AwaitsHandover != nil && a.AwaitsHandover(r.Account)
 }
 
 // FirstPerAccount returns the first rejection of each account in list, sorted by name. It modifies list.

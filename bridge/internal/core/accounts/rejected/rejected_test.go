@@ -37,7 +37,7 @@ func TestTracker_DropsDeadBridgeAndKeepsStartTime(t *testing.T) {
 	s := d.Open(t)
 	one, kill := startTracker(t, s, "one")
 	two, _ := startTracker(t, s, "two")
-	one.SetRejections("s1", "token a", "agent-1", map[string]string{"prod": "why"})
+	one.SetRejections("s1", "token a", "agent-1", []rejected.Account{{Name: "prod", Reason: "why"}})
 	must.Eventually(t, time.Minute, "the other bridge lists the rejection", func() bool { return len(two.List()) == 1 })
 	since := two.List()[0].Since
 
@@ -46,7 +46,7 @@ func TestTracker_DropsDeadBridgeAndKeepsStartTime(t *testing.T) {
 	must.Eventually(t, time.Minute, "the dead bridge's rejection is dropped", func() bool {
 		return len(two.List()) == 0 && d.CountRows(t, "fairlead_refused", "TRUE") == 0
 	})
-	two.SetRejections("s2", "token a", "agent-1", map[string]string{"prod": "why"})
+	two.SetRejections("s2", "token a", "agent-1", []rejected.Account{{Name: "prod", Reason: "why"}})
 	must.Eventually(t, time.Minute, "the agent's new bridge lists the rejection", func() bool { return len(two.List()) == 1 })
 	if current := two.List()[0]; !current.Since.Equal(since) || current.Bridge != "two" {
 		t.Errorf("got %+v, want start time %s", current, since)

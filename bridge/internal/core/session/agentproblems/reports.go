@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
@@ -60,7 +61,7 @@ func (r *Reports) Receive(sess Reporter, report *linkv1.ProblemReport) *linkv1.S
 		name := p.GetAccount()
 		message := truncate.Message(p.GetMessage(), link.MaxProblemLength)
 		code := cmp.Or(reasoncode.Parse(p.GetReasonCode()), reasoncode.Unknown)
-		isValid := accounts.CheckName(name) == ""
+		isValid := decision.CheckName(name) == ""
 		isAllowed := isValid && sess.Identity().Allows(name)
 		switch {
 		case p.GetType() == linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED && code == reasoncode.DeclarationRejected:

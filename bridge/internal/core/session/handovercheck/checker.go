@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -56,7 +57,7 @@ type Checker struct {
 	OtherBridges func() []store.Bridge
 	Peers        PeerConnector
 	// CheckAssignment is accounts.Registry.CheckAssignment.
-	CheckAssignment func(context.Context, accounts.Scope, accounts.Candidate) (reason string, err error)
+	CheckAssignment func(context.Context, accounts.Scope, decision.Candidate) (reason string, err error)
 	// DynamicAccounts may be nil.
 	DynamicAccounts accounts.DynamicAccounts
 }
@@ -129,7 +130,7 @@ func (c *Checker) checkForeignGroups(ctx context.Context, sess Session, assign *
 		return fmt.Errorf("cannot read the account's labels: %w", err)
 	}
 
-	candidate := accounts.Candidate{Name: assign.GetAccount(), Zone: sess.AgentInfo().GetZone(), Labels: labels}
+	candidate := decision.Candidate{Name: assign.GetAccount(), Zone: sess.AgentInfo().GetZone(), Labels: labels}
 	reason, err := c.CheckAssignment(ctx, sess.Identity(), candidate)
 	if reason != "" {
 		return errors.New(reason)

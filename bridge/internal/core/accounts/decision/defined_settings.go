@@ -1,4 +1,4 @@
-package accounts
+package decision
 
 import (
 	"encoding/json"
@@ -12,7 +12,7 @@ import (
 // change the definition of a foreign group's member, so the manager's agent may declare what the definition says.
 
 // definesChange reports whether a dynamic account stays in its zone, and gets the settings of its definition.
-func (i DynamicAccountInfo) definesChange(before, after *linkv1.Account) bool {
+func (a DynamicAccount) definesChange(before, after *linkv1.Account) bool {
 	staysDynamic := before.GetDynamic() != 0 && after.GetDynamic() != 0
 	if !staysDynamic || before.GetZone() != after.GetZone() {
 		return false
@@ -22,7 +22,7 @@ func (i DynamicAccountInfo) definesChange(before, after *linkv1.Account) bool {
 		NamingStrategy                               string
 		Namespaces, OmitNamespaces, Kinds, OmitKinds []string
 	}
-	if json.Unmarshal([]byte(i.Definition), &defined) != nil {
+	if json.Unmarshal([]byte(a.Definition), &defined) != nil {
 		return false
 	}
 	return defined.NamingStrategy == after.GetNamingStrategy() &&
@@ -30,7 +30,7 @@ func (i DynamicAccountInfo) definesChange(before, after *linkv1.Account) bool {
 		haveSameEntries(defined.OmitNamespaces, after.GetOmitNamespaces()) &&
 		haveSameEntries(defined.Kinds, after.GetKinds()) &&
 		haveSameEntries(defined.OmitKinds, after.GetOmitKinds()) &&
-		grantSameAccess(permission.Parse([]byte(i.Definition)), permission.FromAccount(after))
+		grantSameAccess(permission.Parse([]byte(a.Definition)), permission.FromAccount(after))
 }
 
 // haveSameEntries ignores order, and the duplicates that an agent removes.

@@ -1,4 +1,4 @@
-package accounts
+package decision
 
 import (
 	"testing"
@@ -9,14 +9,14 @@ import (
 )
 
 func TestIsSameMember_AcceptsOnlyDefinedSettings(t *testing.T) {
-	stored := DynamicAccountInfo{Definition: `{"namespaces":["shop","shop"],"permissions":[{"read":[" Ops"]}]}`}
+	stored := DynamicAccount{Definition: `{"namespaces":["shop","shop"],"permissions":[{"read":[" Ops"]}]}`}
 	before := &linkv1.Account{Dynamic: 1, Zone: "eu", Cluster: []string{"uid:a"}}
 	defined := &linkv1.Account{Dynamic: 2, Zone: "eu", Cluster: []string{"uid:a"}, Namespaces: []string{"shop"},
 		Permissions: map[string]*linkv1.Roles{"READ": {Roles: []string{"Ops"}}}}
 	if !isSameMember(before, defined, stored) {
 		t.Error("the settings of the definition were rejected")
 	}
-	if isSameMember(before, defined, DynamicAccountInfo{}) {
+	if isSameMember(before, defined, DynamicAccount{}) {
 		t.Error("a change without a definition was accepted")
 	}
 
