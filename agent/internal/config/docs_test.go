@@ -38,7 +38,8 @@ const pageHeader = "# Agent configuration\n\n" +
 // pageSections are the tables of the page. A key belongs to the first section whose prefix matches.
 var pageSections = []struct{ title, prefix, note string }{
 	{"Bridges: `clouddriver`", "clouddriver.", ""},
-	{"Accounts: `kubernetes.accounts`", "kubernetes.accounts[].", "These settings apply to each account and have the same meaning as in Clouddriver."},
+	{"Accounts: `kubernetes.accounts`", "kubernetes.accounts[].", "These settings apply to each account and have the same meaning as in Clouddriver. " +
+		"An account that has replaced a built-in account [inherits its settings](handover.md#differences) instead of these defaults."},
 	{"Secrets: `secrets`", "secrets.", "See [Credentials](../administer/credentials.md) for examples."},
 	{"Other settings", "", ""},
 }

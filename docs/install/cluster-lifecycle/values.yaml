@@ -11,7 +11,9 @@ accounts:
     labels:
       region: "${region}"
     serviceAccount: true
-    defaultNamespace: default
+    # An account that replaces a built-in one inherits every setting that is not here. For new accounts, add:
+    # defaultNamespace: default
+    # permissions: {READ: [ROLE], WRITE: [ROLE]}
 config:
   dynamicAccountsEnabled: false
   kubernetes:

@@ -29,11 +29,12 @@ serviceAccountToken: {audience: "", expirationSeconds: 3600}
 
 # Accounts, in the format of kubernetes.accounts in armory-agent.yml. Set serviceAccount: true for the cluster that the
 # agent runs in. The chart sets kubeconfigFile automatically for accounts that use kubeconfigSecret or kubeconfigs.
+# An account that replaces a built-in account inherits the settings that it does not set.
 # A running agent reloads this list. An empty list removes all of the agent's accounts from Clouddriver.
 accounts: []
 # - name: prod-eu
 #   serviceAccount: true
-#   defaultNamespace: default  # For manifests without a namespace, which otherwise go to the agent's namespace.
+#   defaultNamespace: default  # For manifests without a namespace. A new account otherwise uses the agent's namespace.
 
 # Secret with kubeconfigs for other clusters, with one key for each account that has no other credentials.
 # If an account name is not a valid Secret key, set the account's kubeconfigFile to /kubeconfigfiles/KEY.

@@ -3,7 +3,6 @@
 package accountcmd
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -103,11 +102,7 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	}
 	if o.IsWide() {
 		output.PrintRow(w, "EPOCH", fmt.Sprint(a.GetEpoch()))
-		var declared map[string]any
-		if json.Unmarshal([]byte(r.GetDeclaration()), &declared) == nil {
-			compact, _ := json.Marshal(declared) // A decoded JSON value always encodes.
-			output.PrintRow(w, "SETTINGS", string(compact))
-		}
+		printSettings(w, r.GetDeclaration())
 	}
 	for _, f := range r.GetFindings() {
 		fmt.Fprintln(w)

@@ -18,6 +18,22 @@ func TestPrintAccount_DoesNotClaimThatDisconnectedAccountIsSynced(t *testing.T) 
 	}
 }
 
+func TestPrintSettings_NamesInheritedSettingsAndHidesOverriddenValues(t *testing.T) {
+	const unset = `"unsetSettings": ["kinds", "namespaces", "omitNamespaces", "permissions"]`
+	const source = `"inherited": {"environment": "old", "namespaces": ["a"], "kinds": ["pod"]}`
+	for declaration, want := range map[string]string{
+		`{"environment": "e", ` + unset + `}`: "SETTINGS\t" + `{"environment":"e"}` + "\n",
+		`{"environment": "e", "namespaces": ["a"], ` + unset + `, ` + source + `}`: "SETTINGS\t" +
+			`{"environment":"e","namespaces":["a"]}` + "\nINHERITED\tnamespaces\n",
+	} {
+		var out strings.Builder
+		printSettings(&out, declaration)
+		if out.String() != want {
+			t.Errorf("got %q, want %q", &out, want)
+		}
+	}
+}
+
 func TestPrintAccount_SuggestsAnotherBridgeOnlyIfKindsCanBeKnown(t *testing.T) {
 	for code, want := range map[string]bool{"": true, "ListFailed": true, "Unreachable": false, "Unauthorized": false} {
 		var out strings.Builder
