@@ -121,15 +121,15 @@ func TestBuiltInNames_ReportSurvivesRestart(t *testing.T) {
 	}
 }
 
-func TestBuiltInNames_RejectedClaimIsNotDisconnected(t *testing.T) {
+func TestBuiltInNames_WaitingAgentIsNotDisconnected(t *testing.T) {
 	t.Parallel()
 	b := startWithBuiltIn(t, bridgetest.NewConfig(t, storetest.Migrated(t).DSN), opsAccount("prod"))
 	b.ConnectAgentWithToken(b.Token("prod"), bridgetest.NewHello("claimant", "prod"))
-	b.WaitFor("the rejection is listed", func() bool {
+	b.WaitFor("the agent is waiting", func() bool {
 		_, text := b.Get("http://" + b.Config.Metrics.Address + "/metrics")
-		return strings.Contains(text, `account="prod",why="refused"`)
+		return strings.Contains(text, `fairlead_bridge_accounts{state="waiting"} 1`)
 	})
-	for _, want := range []string{`"degraded"`, "The built-in account is not affected"} {
+	for _, want := range []string{`"degraded"`, "agent claimant is waiting"} {
 		expectAdminResponse(t, b, "GetAccount", `{"name":"prod"}`, http.StatusOK, want)
 	}
 }

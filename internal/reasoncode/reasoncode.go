@@ -85,6 +85,8 @@ const (
 	Paused Code = "Paused"
 	// Frozen means that a freeze blocks changes.
 	Frozen Code = "Frozen"
+	// Returning means that the account is returning to the built-in provider.
+	Returning Code = "Returning"
 	// Released means that the account was returned to the built-in provider.
 	Released Code = "Released"
 	// Deactivated means that the dynamic account is deactivated.

@@ -178,7 +178,7 @@ func (o completionProvider) completeAccounts(ctx context.Context, _ []string) ([
 	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.AdminClient.ListAccounts,
 		&adminv1.ListAccountsRequest{})
 	return output.Names(response.GetAccounts(), func(a *adminv1.Account) string {
-		return candidateWithDescription(a.GetName(), accounthealth.Label(a))
+		return candidateWithDescription(a.GetName(), accounthealth.ForAccount(a).String())
 	}), err
 }
 

@@ -61,7 +61,7 @@ func TestHandover_ReplacementWaitsForMatchingAgent(t *testing.T) {
 	elsewhere := matchingProd()
 	elsewhere.Cluster = []string{"uid:other"}
 	f.ConnectWaitingAgent("elsewhere", elsewhere)
-	f.awaitOutput("status", "the built-in provider still serves prod")
+	f.awaitOutput("status", "1 waiting, but blocked by cluster (1): prod")
 	f.awaitOutput("account show prod", `does not match built-in account "prod" (cluster)`)
 
 	different := matchingProd()
@@ -170,9 +170,12 @@ func TestHandover_ComparesHundredAccounts(t *testing.T) {
 }
 
 // managerFlag returns the flag that runs a command with the account-manager role for the accounts prod*.
-func (f *armoryFixture) managerFlag() string {
+func (f *armoryFixture) managerFlag() string { return f.roleFlag("account-manager") }
+
+// roleFlag returns the flag that runs a command with a role for the accounts prod*.
+func (f *armoryFixture) roleFlag(role string) string {
 	f.t.Helper()
-	_, body := f.Post("/fairlead.admin.v1.AdminService/CreateToken", `{"role":"account-manager","accounts":["prod*"]}`)
+	_, body := f.Post("/fairlead.admin.v1.AdminService/CreateToken", `{"role":"`+role+`","accounts":["prod*"]}`)
 	var created struct{ Token string }
 	must.NoError(f.t, json.Unmarshal([]byte(body), &created))
 	file := filepath.Join(f.t.TempDir(), "token")
@@ -190,16 +193,4 @@ func TestHandover_AdoptWithoutOperatorRoleIsDenied(t *testing.T) {
 	if strings.Contains(out, "To roll back") || strings.Contains(out, "to resume") {
 		t.Errorf("the command offers to roll back or resume, although nothing has moved:\n%s", out)
 	}
-}
-
-func TestHandover_WaitingAccountIsNotShownAsDegraded(t *testing.T) {
-	t.Parallel()
-	f, _ := newHandoverFixture(t)
-	f.ConnectWaitingAgent("own", matchingProd())
-	f.awaitOutput("status", "the built-in provider still serves prod")
-
-	f.expectOutput(0, "status", "ACCOUNTS 1 Waiting for adopt 1 (prod)")
-	f.expectOutput(0, "account list", "prod Waiting for adopt Waiting")
-	f.expectOutput(0, "account show prod", "HEALTH Waiting for adopt", "CONNECTION Waiting")
-	f.expectOutput(0, "account list --state degraded -o json", `"health": "degraded"`, `"state": "refused"`)
 }

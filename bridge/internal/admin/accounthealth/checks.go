@@ -20,6 +20,7 @@ const (
 	CheckWork     = "accounts-work"
 	CheckWritable = "accounts-writable"
 	CheckCached   = "accounts-cached"
+	CheckMoving   = "accounts-moving"
 )
 
 // maxNamedItems and maxQuotedLength limit what a finding quotes from an agent's report.

@@ -49,10 +49,27 @@ const (
 
 // Evaluate decides the state, the health and the findings of an account. It is pure.
 func Evaluate(o Observation) Result {
-	r := Result{Observation: o, State: o.state(), failedChecks: o.runChecks()}
+	r := Result{Observation: o, State: o.state()}
+	if r.isLeftToBuiltIn() {
+		r.Freeze = nil // Only a bridge enforces a freeze.
+	}
+	if r.State.IsMoving() {
+		r.Health = Health(r.State)
+		return r // No pipeline depends on the agent. The doctor reports an overdue return.
+	}
+
+	r.failedChecks = o.runChecks()
 	r.Problem = r.mainProblem()
 	r.Health = r.health()
 	return r
+}
+
+// isLeftToBuiltIn reports whether pipelines deploy to the account without a bridge, or are about to.
+func (r *Result) isLeftToBuiltIn() bool {
+	if r.State.IsMoving() || r.State == StateReturned {
+		return true
+	}
+	return r.HasBuiltIn && r.Registered == nil
 }
 
 // mainProblem returns the first problem in the order of precedence of the account's state.
@@ -131,7 +148,7 @@ func (r *Result) staleHealth() Health {
 // healthWithoutAgent returns the health of a state in which no agent serves the account.
 func healthWithoutAgent(state State) Health {
 	switch state {
-	case StateReturned, "inactive", "to_deactivate", "deactivating", "deleting":
+	case StateReturned, stateInactive, "to_deactivate", "deactivating", "deleting":
 		return Paused
 	case "delete_failed":
 		return Degraded
@@ -140,17 +157,13 @@ func healthWithoutAgent(state State) Health {
 }
 
 // level returns the severity of the account's state and main problem. An account without an agent is only a warning,
-// because in a large fleet some cluster is always offline.
+// because in a large fleet some cluster is always offline. So is a rejected agent of a built-in account, which still
+// works.
 func (r *Result) level() problem.Level {
-	if r.Health == Degraded && !r.isWaiting() {
+	if r.Health == Degraded && r.State != StateRejected {
 		return problem.Fault
 	}
 	return problem.Warning
-}
-
-// isWaiting reports whether an agent declares a name that a built-in account still serves.
-func (r *Result) isWaiting() bool {
-	return r.State == StateRejected && r.HasBuiltIn && r.Problem.Code == reasoncode.DeclarationRejected
 }
 
 // isNotLoaded reports whether no agent serves the account because a connected agent cannot load it.
@@ -166,6 +179,10 @@ func (r *Result) Since() time.Time {
 	switch {
 	case !r.Problem.since.IsZero():
 		return r.Problem.since
+	case r.State == StateWaiting:
+		return r.WaitingAgent.Since
+	case r.State == StateReturning:
+		return r.ReturningSince
 	case r.State == StateConnected:
 		return r.Registered.ProblemSince
 	case r.State == StatePaused:
@@ -193,6 +210,9 @@ const (
 // Alerts returns the reasons for which the metrics count the account as unhealthy. Polls and dynamic accounts have
 // their own metrics, and a cache repair needs no action.
 func (r *Result) Alerts() (alerts []Alert) {
+	if r.State.IsMoving() {
+		return nil
+	}
 	if r.Rejection != nil {
 		alerts = append(alerts, Alert{AlertRejected, r.Rejection.Since})
 	}

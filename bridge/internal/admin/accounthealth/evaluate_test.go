@@ -3,6 +3,7 @@ package accounthealth
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,6 +66,15 @@ func loadFailure(o *Observation) {
 	o.Rejection = &rejected.Account{Bridge: "other", Since: o.Now, LoadFailure: reasoncode.VaultSealed}
 }
 
+func waiting(blockers ...string) condition {
+	return func(o *Observation) {
+		o.HasBuiltIn = true
+		o.WaitingAgent = &rejected.Account{Agent: "own", Bridge: "other", Reason: "not moved yet", Since: o.Now,
+			IsWaiting: true, Blockers: blockers}
+	}
+}
+
+func returning(o *Observation) { o.ReturningSince = o.Now }
 func revoked(o *Observation)   { o.Lockout = reasoncode.Revoked.Wrap(errors.New("revoked")) }
 func builtIn(o *Observation)   { o.HasBuiltIn = true }
 func paused(o *Observation)    { o.PausedAt = o.Now }
@@ -92,7 +102,7 @@ func outlineFindings(r *Result) (list []outline) {
 		view := "status"
 		if f.FleetCheck == "" {
 			view = "account"
-		} else if f.IsNote {
+		} else if !f.IsProblem() {
 			view = "doctor"
 		}
 		list = append(list, outline{f.Check, f.Level, f.Code, view})
@@ -110,6 +120,8 @@ func TestEvaluate_DecidesHealthFindingsAndAlerts(t *testing.T) {
 			Scopes: accessreport.Results{"shop": letters}.Scopes()}
 	}
 	lostAccess := accessreport.Merge(access("A"), access("D"))
+	isWaiting := []outline{{"waiting", problem.OK, "WaitingForHandover", "doctor"}}
+	isReturning := []outline{{"returning", problem.OK, "Returning", "doctor"}}
 	unstable := &linkv1.ShortSessions{Count: 10}
 	for name, test := range map[string]struct {
 		state    state
@@ -178,8 +190,20 @@ func TestEvaluate_DecidesHealthFindingsAndAlerts(t *testing.T) {
 			[]outline{{"refused", warning, "DeclarationRejected", "status"}}, []string{AlertRejected}},
 		"not loaded": {state{loadFailure}, Disconnected, "VaultSealed",
 			[]outline{{"not-loaded", warning, "VaultSealed", "status"}}, []string{AlertRejected}},
-		"waiting": {state{rejection, builtIn}, Degraded, "DeclarationRejected",
+		"rejected for a built-in account": {state{rejection, builtIn, frozen}, Degraded, "DeclarationRejected",
 			[]outline{{"refused", warning, "DeclarationRejected", "status"}}, []string{AlertRejected}},
+		"waiting":                     {state{waiting()}, Waiting, "", isWaiting, nil},
+		"waiting, blocked and frozen": {state{waiting("access"), frozen}, Waiting, "", isWaiting, nil},
+		"waiting and inactive":        {state{waiting(), dynamic("INACTIVE", "")}, Waiting, "", isWaiting, nil},
+		"waiting to replace a dynamic account": {state{connected, dynamic("ACTIVE", ""), waiting()}, Healthy, "",
+			nil, nil},
+		"waiting, and another agent is rejected": {state{waiting(), rejection}, Degraded, "DeclarationRejected",
+			[]outline{{"refused", warning, "DeclarationRejected", "status"}}, []string{AlertRejected}},
+		"returning":                  {state{connected, paused, returning, frozen}, Returning, "", isReturning, nil},
+		"returning without an agent": {state{gone, paused, returning}, Returning, "", isReturning, nil},
+		"not polled yet":             {state{returning, waiting()}, Returning, "", isReturning, nil},
+		"released and frozen": {state{released, frozen}, Paused, "",
+			[]outline{{"released", warning, "Released", "account"}}, nil},
 		"released": {state{released}, Paused, "", []outline{{"released", warning, "Released", "account"}}, nil},
 		"inactive": {state{dynamic("INACTIVE", "")}, Paused, "",
 			[]outline{{"paused", warning, "Paused", "account"}}, nil},
@@ -210,7 +234,8 @@ func TestEvaluate_DecidesHealthFindingsAndAlerts(t *testing.T) {
 	}
 }
 
-func TestEvaluate_KeepsInvariantsInEveryCombination(t *testing.T) {
+// everyResult evaluates every combination of conditions in which something knows the account's name.
+func everyResult(yield func(Result) bool) {
 	none := func(*Observation) {}
 	states := [][]condition{nil}
 	for _, choices := range [][]condition{
@@ -220,8 +245,11 @@ func TestEvaluate_KeepsInvariantsInEveryCombination(t *testing.T) {
 			dynamic("ORPHANED", reasoncode.Disconnected), dynamic("DELETE_FAILED", reasoncode.Unknown)},
 		{none, rejection, loadFailure},
 		{none, paused, released},
+		{none, waiting()},
+		{none, returning},
 		{none, revoked, repairing, poll(reasoncode.PollsFailed), poll(reasoncode.PollsDenied)},
-		{none, builtIn, armory, frozen},
+		{none, builtIn, armory},
+		{none, frozen},
 	} {
 		var next [][]condition
 		for _, state := range states {
@@ -237,22 +265,40 @@ func TestEvaluate_KeepsInvariantsInEveryCombination(t *testing.T) {
 		for _, apply := range state {
 			apply(&o)
 		}
-		if o.state() == StateRejected && o.Rejection == nil {
-			continue // Nothing knows the name.
+		isUnknown := o.state() == StateReturned && o.ReturnedAt.IsZero()
+		if !isUnknown && !yield(Evaluate(o)) {
+			return
 		}
+	}
+}
 
-		r := Evaluate(o)
+func TestEvaluate_KeepsInvariantsInEveryCombination(t *testing.T) {
+	releasedHealth := []string{"disconnected", "degraded", "paused", "frozen", "reconnecting", "healthy"}
+	for r := range everyResult {
 		findings, message := r.Findings(), r.ToProto()
 		isFault := func(f Finding) bool { return f.Level == problem.Fault }
 		isListed := func(f Finding) bool { return f.FleetCheck != "" }
-		isIncomplete := func(f Finding) bool { return f.Text == "" || f.Fix == "" || f.Code == "" }
+		isIncomplete := func(f Finding) bool {
+			lacksFix := f.Fix == "" && f.Level != problem.OK
+			return f.Text == "" || f.Code == "" || lacksFix
+		}
+		isWarning := func(f Finding) bool { return f.Level != problem.OK }
+		suggestsResume := func(f Finding) bool { return strings.Contains(f.String(), "account resume") }
+		isMoving := r.State.IsMoving()
 		needsAttention := r.Health.NeedsAttention()
 		for broken, isBroken := range map[string]bool{
 			"it is not healthy, but has no finding":     r.Health != Healthy && len(findings) == 0,
 			"it needs attention, but no list shows it":  needsAttention && !slices.ContainsFunc(findings, isListed),
 			"it has an error, but needs no attention":   !needsAttention && slices.ContainsFunc(findings, isFault),
 			"a finding lacks its text, its fix or code": slices.ContainsFunc(findings, isIncomplete),
-			"a client disagrees on waiting":             IsWaiting(message) != r.isWaiting(),
+			"a client disagrees on the state":           StateOf(message) != r.State,
+			"a client disagrees on the health":          ForAccount(message) != r.Health,
+			"its API health is new":                     !slices.Contains(releasedHealth, message.GetHealth()),
+			"its API state is new":                      State(message.GetState()).IsMoving(),
+			"it is moving, but has a warning":           isMoving && slices.ContainsFunc(findings, isWarning),
+			"it is moving, but raises an alert":         isMoving && len(r.Alerts()) > 0,
+			"it is moving, but appears frozen":          isMoving && message.GetFreeze() != nil,
+			"it is moving, but suggests a resume":       isMoving && slices.ContainsFunc(findings, suggestsResume),
 			"a client disagrees on loading":             IsNotLoaded(message) != r.isNotLoaded(),
 		} {
 			if isBroken {

@@ -88,9 +88,10 @@ func (r *Result) newWarning(check string, code reasoncode.Code, text, fix string
 // healthFindings returns the findings that explain the account's health.
 func (r *Result) healthFindings() []Finding {
 	switch {
-	case r.isWaiting():
-		return []Finding{r.newFinding("refused", r.Problem.Code, r.Problem.Text, WaitingAdvice).
-			listedAs("the built-in provider still serves " + NamesPlaceholder + ", for which an agent is waiting")}
+	case r.State == StateWaiting:
+		return []Finding{r.waitingFinding()}
+	case r.State == StateReturning:
+		return []Finding{r.returningFinding()}
 	case r.Health == Disconnected:
 		return r.disconnectedFindings()
 	case r.Health == Degraded:
@@ -107,6 +108,29 @@ func (r *Result) healthFindings() []Finding {
 		return r.deactivatedFindings()
 	}
 	return nil
+}
+
+// newMoveFinding returns the finding of a state that is a normal step of a move.
+func (r *Result) newMoveFinding(code reasoncode.Code, text, fleetText string) Finding {
+	f := r.newFinding(string(r.State), code, text, "")
+	f.Level = problem.OK
+	f.FleetCheck = CheckMoving
+	f.FleetText = fleetText
+	return f
+}
+
+func (r *Result) waitingFinding() Finding {
+	f := r.newMoveFinding(reasoncode.WaitingForHandover, r.WaitingAgent.String(),
+		"the built-in provider still serves "+NamesPlaceholder+", for which an agent is waiting")
+	f.Command = "fairlead adopt --accounts " + shell.Quote(r.Name)
+	return f
+}
+
+func (r *Result) returningFinding() Finding {
+	return r.newMoveFinding(reasoncode.Returning,
+		"the account is returning to the built-in provider. Spinnaker shows the last known state until "+
+			"Clouddriver polls the account",
+		"the built-in provider is taking back "+NamesPlaceholder)
 }
 
 // problemFinding returns the general finding for the main problem.
@@ -202,7 +226,7 @@ func (r *Result) deactivatedFindings() []Finding {
 		return []Finding{r.problemFinding()}
 	}
 	fix := "wait until the agents have released the account"
-	if r.State == "inactive" {
+	if r.State == stateInactive {
 		fix = "run " + r.quoteCommand("activate") + " to assign the account to an agent"
 	}
 	return []Finding{r.newFinding("paused", reasoncode.Paused, r.describeDynamicState(), fix)}

@@ -6,11 +6,20 @@
 //
 // Health reports whether an account works. ConnectionStatus reports only whether an agent serves it: an account whose
 // credentials are rejected is connected and degraded. An unknown state is never healthy.
+//
+// # Waiting and returning
+//
+// These two states are normal steps of a move. Each has its own Health and one finding of the level "ok", and raises no
+// alert. Programs that were written against 0.6.0 must keep working, which decides where the two words appear:
+//   - The API's state, health and problem_code keep their values, and the new detailed_state has the two states. An
+//     earlier CLI skips "refused" accounts in an uninstall, resumes "paused" ones, and would show an unknown health as
+//     disconnected. "account list --state" accepts the values of all three state and health fields.
+//   - fairlead_bridge_accounts has two more values of its label. The list of problems and the metrics of unhealthy
+//     accounts omit both states, and the API omits a freeze that does not apply. These were wrong results.
 package accounthealth
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -22,11 +31,11 @@ const NoAccountsAdvice = `if you just installed an agent, wait for the agent to 
 	`("fairlead account list --watch"), or check its pod's logs. ` +
 	`Otherwise, run "fairlead agent join --account NAME --enroll-within 1h"`
 
-// Health is the value of the health field of an account.
+// Health is the health of an account. Except for Waiting and Returning, it is the value of the API's health field.
 type Health string
 
-// These are the values of Health. If several apply to an account, the order of precedence is Disconnected, Degraded,
-// Reconnecting, Paused and Frozen.
+// These are the values of Health. If several apply to an account, the order of precedence is Returning, Waiting,
+// Disconnected, Degraded, Reconnecting, Paused and Frozen.
 const (
 	// Healthy means that an agent serves the account and reports no problem.
 	Healthy Health = "healthy"
@@ -41,18 +50,18 @@ const (
 	Paused Health = "paused"
 	// Frozen means that the account works, but a freeze rejects changes.
 	Frozen Health = "frozen"
+	// Waiting and Returning are the health of the states with those names.
+	Waiting   = Health(StateWaiting)
+	Returning = Health(StateReturning)
 )
 
 // All returns every value, the most severe first.
-func All() []Health { return []Health{Disconnected, Degraded, Paused, Frozen, Reconnecting, Healthy} }
+func All() []Health {
+	return []Health{Disconnected, Degraded, Paused, Frozen, Returning, Waiting, Reconnecting, Healthy}
+}
 
 // String returns the name to display, such as "Healthy".
-func (h Health) String() string {
-	if h == "" {
-		return ""
-	}
-	return strings.ToUpper(string(h[:1])) + string(h[1:])
-}
+func (h Health) String() string { return capitalize(string(h)) }
 
 // NeedsAttention reports whether the account has an unintended problem. A pause or a freeze is intentional.
 func (h Health) NeedsAttention() bool { return h == Degraded || h == Disconnected }
@@ -61,6 +70,9 @@ func (h Health) NeedsAttention() bool { return h == Degraded || h == Disconnecte
 // and newer bridges may report an unknown value. In both cases, ForAccount derives the health from the account's other
 // fields.
 func ForAccount(a *adminv1.Account) Health {
+	if state := StateOf(a); state.IsMoving() {
+		return Health(state)
+	}
 	if reported := Health(a.GetHealth()); slices.Contains(All(), reported) {
 		return reported
 	}
@@ -91,8 +103,9 @@ func IsReconnecting(a *adminv1.Account) bool { return a.GetHealth() == string(Re
 // lists that agent's bridge.
 func IsNotLoaded(a *adminv1.Account) bool {
 	code := reasoncode.Code(a.GetProblemCode())
-	return (a.GetState() == "refused" || a.GetState() == "stale") && len(a.GetBridges()) > 0 &&
-		code != "" && code != reasoncode.DeclarationRejected
+	state := StateOf(a)
+	hasNoAgent := state == StateRejected || state == StateStale
+	return hasNoAgent && len(a.GetBridges()) > 0 && code != "" && code != reasoncode.DeclarationRejected
 }
 
 // ConnectionStatus returns the display text for an account's connection state, such as "Connected" or "Not assigned".
@@ -100,19 +113,14 @@ func ConnectionStatus(a *adminv1.Account) string {
 	if IsNotLoaded(a) {
 		return "Not loaded"
 	}
-	if IsWaiting(a) {
-		return "Waiting"
-	}
 	if IsReconnecting(a) {
 		return "Connecting"
 	}
-	switch a.GetState() {
-	case "connected", "paused":
-		return "Connected"
-	case "released":
-		return "Released"
-	case "refused":
-		return "Rejected"
+	switch state := StateOf(a); state {
+	case StateConnected, StatePaused:
+		return StateConnected.Label()
+	case StateReturned, StateRejected, StateWaiting, StateReturning:
+		return state.Label()
 	case "to_migrate", "activating":
 		return "Connecting"
 	case "inactive", "failed":
@@ -120,27 +128,5 @@ func ConnectionStatus(a *adminv1.Account) string {
 	case "to_deactivate", "deactivating", "deleting", "delete_failed":
 		return "Removing"
 	}
-	return "Disconnected"
-}
-
-// WaitingLabel is displayed instead of Degraded for an account for which IsWaiting is true, because waiting is a normal
-// step of a move. It is not a value of the API.
-const WaitingLabel = "Waiting for adopt"
-
-// Label returns the display text for an account's health.
-func Label(a *adminv1.Account) string {
-	if IsWaiting(a) {
-		return WaitingLabel
-	}
-	return ForAccount(a).String()
-}
-
-// WaitingAdvice is the next step for an account for which IsWaiting is true.
-const WaitingAdvice = `run "fairlead adopt" to compare and move it, or remove the account from the agent`
-
-// IsWaiting reports whether an agent declares a name that a built-in account still serves. Without such an account, a
-// rejected account is disconnected.
-func IsWaiting(a *adminv1.Account) bool {
-	isRejected := a.GetState() == "refused" && reasoncode.Code(a.GetProblemCode()) == reasoncode.DeclarationRejected
-	return isRejected && a.GetHealth() == string(Degraded)
+	return StateStale.Label()
 }

@@ -1,7 +1,7 @@
 package accounthealth
 
 import (
-	"strings"
+	"cmp"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
@@ -12,8 +12,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Observation is what a bridge knows about one account name at one time. The name is registered, returned, dynamic or
-// rejected, or several of these.
+// Observation is what a bridge knows about one account name at one time. The name is registered, returning, returned,
+// dynamic, waiting or rejected, or several of these.
 type Observation struct {
 	Name string
 	Now  time.Time
@@ -24,10 +24,14 @@ type Observation struct {
 	Dynamic *store.DynamicAccount
 	// Rejection is nil unless a bridge rejects a declaration of the account, or an agent cannot load it.
 	Rejection *rejected.Account
+	// WaitingAgent is nil unless an agent waits for the account's handover.
+	WaitingAgent *rejected.Account
 	// PausedAt is zero unless caching is paused. IsWaitingForArmory is true if that is because the Armory Scale Agent
 	// serves the account.
 	PausedAt           time.Time
 	IsWaitingForArmory bool
+	// ReturningSince is zero unless the account is returning to Clouddriver's built-in provider.
+	ReturningSince time.Time
 	// ReturnedAt is zero unless the account was returned to Clouddriver's built-in provider.
 	ReturnedAt time.Time
 	// HasBuiltIn is true if Clouddriver has a built-in account with the name. It matters only without an agent.
@@ -63,34 +67,8 @@ type Bridge struct {
 	IsRotatingCA bool
 }
 
-// State is the value of the state field of an account. A dynamic account that no agent has declared has its own state
-// in lowercase, such as "inactive".
-type State string
-
-// These are the values of State, except for those of dynamic accounts.
-const (
-	StateConnected State = "connected"
-	StatePaused    State = "paused"
-	StateStale     State = "stale"
-	StateReturned  State = "released"
-	StateRejected  State = "refused"
-)
-
-func (o *Observation) state() State {
-	switch {
-	case o.IsConnected() && !o.PausedAt.IsZero():
-		return StatePaused
-	case o.IsConnected():
-		return StateConnected
-	case o.Registered != nil:
-		return StateStale
-	case !o.ReturnedAt.IsZero():
-		return StateReturned
-	case o.Dynamic != nil:
-		return State(strings.ToLower(o.Dynamic.State))
-	}
-	return StateRejected
-}
+// unservedAgent returns the rejected or else the waiting declaration, or nil.
+func (o *Observation) unservedAgent() *rejected.Account { return cmp.Or(o.Rejection, o.WaitingAgent) }
 
 // IsConnected reports whether an agent serves the account on any bridge.
 func (o *Observation) IsConnected() bool { return o.Registered != nil && o.Registered.IsConnected() }

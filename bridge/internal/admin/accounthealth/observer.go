@@ -20,6 +20,7 @@ type Registry interface {
 	PausedAccounts() map[string]time.Time
 	// WaitingForArmory returns the accounts that are paused because the Armory Scale Agent serves them.
 	WaitingForArmory() map[string]time.Time
+	Returning() map[string]store.AccountReturn
 	ReturnedAccounts() map[string]time.Time
 }
 
@@ -34,7 +35,7 @@ type DynamicAccounts interface {
 type Observer struct {
 	Registry        Registry
 	DynamicAccounts DynamicAccounts
-	// Rejections returns the accounts that a bridge rejected or an agent cannot load, in a new slice.
+	// Rejections returns the accounts that wait, that a bridge rejected or that an agent cannot load, in a new slice.
 	Rejections func() []rejected.Account
 	// IsBuiltIn reports whether Clouddriver has a built-in account with the name.
 	IsBuiltIn func(account string) bool
@@ -47,10 +48,12 @@ type Snapshot struct {
 	// Registered and Dynamic are sorted by name.
 	Registered []accounts.Account
 	Dynamic    []store.DynamicAccount
-	// Rejections can have several entries for an account, of which the first counts. A caller may redact them.
+	// Rejections can have several entries for an account, of which the first waiting and the first other one count. A
+	// caller may redact them.
 	Rejections []rejected.Account
 
 	pausedAt, waitingForArmory, returnedAt map[string]time.Time
+	returning                              map[string]store.AccountReturn
 	isBuiltIn                              func(account string) bool
 }
 
@@ -73,6 +76,7 @@ func (o *Observer) SnapshotOf(name string) *Snapshot {
 		s.Dynamic = []store.DynamicAccount{row}
 	}
 	s.Rejections = slices.DeleteFunc(s.Rejections, func(r rejected.Account) bool { return r.Name != name })
+	maps.DeleteFunc(s.returning, func(other string, _ store.AccountReturn) bool { return other != name })
 	maps.DeleteFunc(s.returnedAt, func(other string, _ time.Time) bool { return other != name })
 	return s
 }
@@ -82,6 +86,7 @@ func (o *Observer) newSnapshot() *Snapshot {
 		Rejections:       o.Rejections(),
 		pausedAt:         o.Registry.PausedAccounts(),
 		waitingForArmory: o.Registry.WaitingForArmory(),
+		returning:        o.Registry.Returning(),
 		returnedAt:       o.Registry.ReturnedAccounts(),
 		isBuiltIn:        o.IsBuiltIn,
 	}
@@ -92,24 +97,30 @@ func (s *Snapshot) IsPaused(name string) bool { return !s.pausedAt[name].IsZero(
 
 // Observations returns an observation without Details for each name, in sorted order.
 func (s *Snapshot) Observations(now time.Time) iter.Seq[Observation] {
-	rejections := rejected.FirstPerAccount(slices.Clone(s.Rejections))
-	returned := slices.Sorted(maps.Keys(s.returnedAt))
+	waitingAgents, rejections := splitRejections(s.Rejections)
+	returned := slices.AppendSeq(slices.Collect(maps.Keys(s.returning)), maps.Keys(s.returnedAt))
+	slices.Sort(returned)
+	returned = slices.Compact(returned)
 	return func(yield func(Observation) bool) {
 		registered := cursor[accounts.Account]{s.Registered, registeredName}
 		dynamic := cursor[store.DynamicAccount]{s.Dynamic, func(a *store.DynamicAccount) string { return a.Name }}
-		rejection := cursor[rejected.Account]{rejections, func(a *rejected.Account) string { return a.Name }}
+		rejection := cursor[rejected.Account]{rejections, rejectedName}
+		waiting := cursor[rejected.Account]{waitingAgents, rejectedName}
 		returns := cursor[string]{returned, func(name *string) string { return *name }}
 		for {
-			name := min(registered.peek(), dynamic.peek(), rejection.peek(), returns.peek())
+			name := min(registered.peek(), dynamic.peek(), rejection.peek(), waiting.peek(), returns.peek())
 			if name == afterLastName {
 				return
 			}
 
 			o := Observation{Name: name, Now: now, Registered: registered.take(name), Dynamic: dynamic.take(name),
-				Rejection: rejection.take(name), PausedAt: s.pausedAt[name]}
+				Rejection: rejection.take(name), WaitingAgent: waiting.take(name), PausedAt: s.pausedAt[name]}
 			_, o.IsWaitingForArmory = s.waitingForArmory[name]
 			if returns.take(name) != nil {
 				o.ReturnedAt = s.returnedAt[name]
+			}
+			if ret, isReturning := s.returning[name]; isReturning {
+				o.ReturningSince = time.UnixMilli(ret.Since)
 			}
 			if !o.IsConnected() {
 				o.HasBuiltIn = s.isBuiltIn(name)
@@ -120,6 +131,20 @@ func (s *Snapshot) Observations(now time.Time) iter.Seq[Observation] {
 		}
 	}
 }
+
+// splitRejections returns each account's first waiting agent and its first rejection, sorted by name.
+func splitRejections(all []rejected.Account) (waiting, rejections []rejected.Account) {
+	for _, r := range all {
+		if r.IsWaiting {
+			waiting = append(waiting, r)
+		} else {
+			rejections = append(rejections, r)
+		}
+	}
+	return rejected.FirstPerAccount(waiting), rejected.FirstPerAccount(rejections)
+}
+
+func rejectedName(a *rejected.Account) string { return a.Name }
 
 func registeredName(a *accounts.Account) string { return a.Declaration.GetName() }
 

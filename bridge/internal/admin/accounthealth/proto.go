@@ -8,24 +8,26 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 // ToProto returns the API message for the account, without its epoch and its findings.
 func (r *Result) ToProto() *adminv1.Account {
 	a := &adminv1.Account{
-		Name:        r.Name,
-		State:       string(r.State),
-		Health:      string(r.Health),
-		Problem:     r.Problem.Text,
-		ProblemCode: string(r.Problem.Code),
-		Since:       timestampOrNil(r.Since()),
-		Freeze:      r.Freeze,
+		Name:          r.Name,
+		State:         string(r.basicState()),
+		DetailedState: string(r.State),
+		Health:        string(r.Health),
+		Problem:       r.Problem.Text,
+		ProblemCode:   string(r.Problem.Code),
+		Since:         timestampOrNil(r.Since()),
+		Freeze:        r.Freeze,
 	}
 	switch {
 	case r.Registered != nil:
 		r.setRegisteredFields(a)
-	case r.State == StateReturned:
+	case !r.ReturnedAt.IsZero():
 		a.LastSeen = timestamppb.New(r.ReturnedAt)
 	case r.Dynamic != nil:
 		a.Agent = r.Dynamic.Agent
@@ -33,11 +35,28 @@ func (r *Result) ToProto() *adminv1.Account {
 	if r.Dynamic != nil {
 		a.Labels = r.Dynamic.Labels
 	}
-	if r.State == StateRejected || r.isNotLoaded() {
-		a.Agent = r.Rejection.Agent
-		a.Bridges = []string{r.Rejection.Bridge}
+	if r.basicState() == StateRejected || r.State == StateWaiting || r.isNotLoaded() {
+		a.Agent = r.unservedAgent().Agent
+		a.Bridges = []string{r.unservedAgent().Bridge}
+	}
+	if r.State.IsMoving() {
+		r.setReleasedValues(a)
 	}
 	return a
+}
+
+// setReleasedValues describes a waiting or returning account in the values that programs know from 0.6.0.
+func (r *Result) setReleasedValues(a *adminv1.Account) {
+	a.Health = string(Paused)
+	if r.basicState() == StateRejected {
+		a.Health = string(Degraded)
+		a.ProblemCode = string(reasoncode.DeclarationRejected)
+		a.Problem = r.unservedAgent().String()
+	}
+	if r.State == StateWaiting {
+		a.ProblemCode = string(reasoncode.DeclarationRejected)
+		a.Problem = r.WaitingAgent.String()
+	}
 }
 
 func (r *Result) setRegisteredFields(a *adminv1.Account) {

@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -22,6 +23,8 @@ type accountPage struct {
 	// Attention lists the rollouts and applications that need attention in this account.
 	Attention attention
 	Actions   []accountAction
+	// IsBuiltIn is true if the built-in provider has the account or is taking it back, so that no freeze applies.
+	IsBuiltIn bool
 	// CanFreeze is true if the user may freeze the account.
 	CanFreeze bool
 	// CanViewApplications is false for an account manager outside its own accounts.
@@ -62,7 +65,9 @@ func (c *Console) handleAccount(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	p := accountPage{Account: r.GetAccount(), CanFreeze: req.user.CanManage(name),
+	state := accounthealth.StateOf(r.GetAccount())
+	isBuiltIn := state.IsMoving() || state == accounthealth.StateReturned
+	p := accountPage{Account: r.GetAccount(), IsBuiltIn: isBuiltIn, CanFreeze: req.user.CanManage(name) && !isBuiltIn,
 		CanViewApplications: req.user.Role != identity.RoleAccountManager || req.user.Allows(name)}
 	p.Findings = r.GetFindings()
 	p.Account.Findings = p.Findings

@@ -162,17 +162,14 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 // account that has both an unhealthy application and a problem of its own matches two.
 func healthFilters() []string {
 	return []string{string(accounthealth.Disconnected), string(accounthealth.Degraded), unhealthyApplicationsState,
-		partlyCachedState, waitingState, string(accounthealth.Paused), string(accounthealth.Frozen),
-		string(accounthealth.Reconnecting), string(accounthealth.Healthy)}
+		partlyCachedState, string(accounthealth.Paused), string(accounthealth.Frozen), string(accounthealth.Returning),
+		string(accounthealth.Waiting), string(accounthealth.Reconnecting), string(accounthealth.Healthy)}
 }
 
 // ownHealth returns the value of healthFilters for an account's agent and cache, without regard to its applications.
 func ownHealth(a *adminv1.Account) string {
 	if isPartlyCached(a) {
 		return partlyCachedState
-	}
-	if accounthealth.IsWaiting(a) {
-		return waitingState
 	}
 	return string(accounthealth.ForAccount(a))
 }
@@ -209,7 +206,9 @@ func matchesState(a *adminv1.Account, state string) bool {
 	switch {
 	case state == "unwell":
 		health := accounthealth.Health(displayedHealth(a))
-		return health != accounthealth.Healthy && health != accounthealth.Reconnecting
+		return health != accounthealth.Healthy && !isRoutine(health)
+	case state == "waiting_for_adopt": // Links of 0.6.0 have this value.
+		return matchesState(a, string(accounthealth.Waiting))
 	case slices.Contains(healthFilters(), state):
 		if !hasUnhealthyApplications(a) {
 			return ownHealth(a) == state

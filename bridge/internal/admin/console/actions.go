@@ -13,6 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/admin/adminclient"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -204,6 +205,9 @@ func dynamicAccountAction(change string) func(context.Context, adminclient.Clien
 
 // availableActions returns the actions that apply to an account and that the user is allowed to run.
 func (c *Console) availableActions(user identity.Identity, p *accountPage) (list []accountAction) {
+	if accounthealth.StateOf(p.Account) == accounthealth.StateReturning {
+		return nil // Resume would cancel the return, and the other actions need the agent.
+	}
 	for _, act := range c.actions {
 		switch {
 		case !user.CanManage(p.GetName()), p.GetState() == "refused",

@@ -59,8 +59,8 @@ func accountStates() []accountState {
 			health: "disconnected", label: "Disconnected", level: "warning", code: "Disconnected", alert: "agent_away"},
 		{account: "rejected", health: "disconnected", label: "Disconnected", level: "warning",
 			code: "DeclarationRejected", alert: "refused"},
-		{account: "waiting", health: "degraded", label: "Waiting for adopt", level: "warning",
-			code: "DeclarationRejected", alert: "refused"},
+		{account: "waiting", health: "degraded", label: "Waiting", level: "ok", code: "WaitingForHandover",
+			isNote: true},
 	}
 }
 
@@ -79,7 +79,7 @@ func (f *fixture) enterStates() {
 	}
 
 	f.callAdmin("PauseAccount", map[string]any{"name": "paused"})
-	f.callAdmin("FreezeAccounts", map[string]any{"patterns": []string{"frozen"}, "reason": "sale",
+	f.callAdmin("FreezeAccounts", map[string]any{"patterns": []string{"frozen", "waiting"}, "reason": "sale",
 		"until": time.Now().Add(time.Hour).Format(time.RFC3339)})
 	f.addDisconnectedAccount("offline", time.Minute)
 	f.ConnectAgentWithToken(f.Token("waiting"), bridgetest.NewHello("other", "waiting", "rejected"))
@@ -156,7 +156,7 @@ func TestAccountHealth_IsEqualInEveryView(t *testing.T) {
 		expect("the doctor", verdictsOf(findingsAbout(s.account, diagnosis.GetFindings())), want)
 
 		_, page := operator.get("/console/accounts/" + s.account)
-		colors := map[string][]string{"fault": {"bad"}, "warning": {"fair"}}
+		colors := map[string][]string{"fault": {"bad"}, "warning": {"fair"}, "ok": {"none"}}
 		expect("the console", submatches(`<p class="lead"><span class="pill \w+">([^<]+)`, page), []string{s.label})
 		expect("the console", submatches(`<div class="finding (\w+)"`, page), colors[s.level])
 

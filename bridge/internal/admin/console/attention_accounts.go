@@ -18,9 +18,6 @@ const minFoldedAccounts = 3
 // partlyCachedState is the state filter for healthy accounts with a kind or namespace that cannot be cached.
 const partlyCachedState = "partly_cached"
 
-// waitingState is the state filter for accounts that the built-in provider serves until "fairlead adopt" moves them.
-const waitingState = "waiting_for_adopt"
-
 // accountAttention returns one section for each state of accounts that needs attention. A section selects its accounts
 // with the same filter as the list that it links to.
 func accountAttention(all []*adminv1.Account, loadError string) (sections attention) {
@@ -28,7 +25,6 @@ func accountAttention(all []*adminv1.Account, loadError string) (sections attent
 		{string(accounthealth.Disconnected), "disconnected account"},
 		{string(accounthealth.Degraded), "degraded account"},
 		{partlyCachedState, "partly cached account"},
-		{waitingState, "waiting account"},
 		{string(accounthealth.Paused), "paused account"},
 		{string(accounthealth.Frozen), "frozen account"},
 	} {
@@ -101,7 +97,7 @@ func healthStatus(state string) statusPill {
 	switch state {
 	case unhealthyApplicationsState:
 		return statusPill{stateLabel(state), "bad"}
-	case partlyCachedState, waitingState:
+	case partlyCachedState:
 		return statusPill{stateLabel(state), "fair"}
 	}
 	health := accounthealth.Health(state)

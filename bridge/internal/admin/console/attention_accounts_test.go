@@ -9,15 +9,15 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func TestAccountAttention_ShowsWaitingAccountInAmber(t *testing.T) {
+func TestAccountAttention_OmitsWaitingAccount(t *testing.T) {
 	a := &adminv1.Account{Name: "prod", State: "refused", Health: "degraded", Problem: "the name is in use",
 		ProblemCode: string(reasoncode.DeclarationRejected), Findings: []*adminv1.Finding{{Level: "warning"}}}
 
-	if got, want := accountStatuses(a), []statusPill{{"Waiting for adopt", "fair"}}; !slices.Equal(got, want) {
+	if got, want := accountStatuses(a), []statusPill{{"Waiting", "none"}}; !slices.Equal(got, want) {
 		t.Errorf("got the statuses %v, want %v", got, want)
 	}
-	if got := accountAttention([]*adminv1.Account{a}, "").CSSClass(); got != "fair" {
-		t.Errorf("the Fleet page is %q, want fair", got)
+	if got := accountAttention([]*adminv1.Account{a}, "").CSSClass(); got != "good" {
+		t.Errorf("the Fleet page is %q, want good", got)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -24,6 +25,10 @@ type fleetPage struct {
 	Attention    attention
 	AccountCount int
 	HealthCounts []healthCount
+	// HasMovingAccounts is true if an account is waiting or returning, and thus neither healthy nor a problem.
+	HasMovingAccounts bool
+	// MoveProgress is nil unless built-in accounts are being moved.
+	MoveProgress *adminv1.MoveProgress
 	// ApplicationPatterns are the account patterns to which the user's view of application health is limited, if any.
 	ApplicationPatterns []string
 	Rollouts            []*adminv1.Rollout
@@ -177,6 +182,8 @@ func (c *Console) handleFleet(req *pageRequest) error {
 			cacheLagAttention(activity.GetMinutes()),
 		}, accountAttention(accounts, failed["accounts"])...),
 		AccountCount: len(accounts), HealthCounts: countByHealth(accounts, unhealthyApplications.Warning == ""),
+		HasMovingAccounts:   slices.ContainsFunc(accounts, isMoving),
+		MoveProgress:        status.GetMoveProgress(),
 		ApplicationPatterns: applications.GetStatus().GetAccountPatterns(),
 		Rollouts:            rollouts.GetRollouts(),
 		Changes:             recentChanges(audit.GetEntries(), operations.GetOperations()),
@@ -189,6 +196,8 @@ func (c *Console) handleFleet(req *pageRequest) error {
 	}
 	return c.render(req, http.StatusOK, "fleet", page{Title: "Fleet", ActiveTab: "fleet", Body: f})
 }
+
+func isMoving(a *adminv1.Account) bool { return accounthealth.StateOf(a).IsMoving() }
 
 // countByHealth counts accounts with the filters of the account list. It omits the values that no account has. No count
 // is green while the health of applications is unknown.

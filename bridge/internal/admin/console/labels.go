@@ -57,6 +57,7 @@ var auditActionLabels = map[string]string{
 	"account.move":         "Move to another cluster",
 	"account.approve":      "Allow replacement",
 	"account.expire":       "Remove expired account",
+	"account.handover":     "Move built-in account",
 	"account.freeze":       "Freeze",
 	"account.pause":        "Pause account",
 	"account.release":      "Return account to built-in provider",
@@ -73,6 +74,8 @@ var auditActionLabels = map[string]string{
 	"authority.replace":    "Activate next CA",
 	"authority.rollback":   "Activate previous CA",
 	"authority.show":       "Show CAs",
+	"database.failover":    "Detect database failover",
+	"database.restored":    "Detect database restore",
 	"login":                "Log in",
 	"dynamic.activate":     "Activate account",
 	"dynamic.add":          "Add account",
@@ -170,10 +173,15 @@ func healthColor(h accounthealth.Health) string {
 		return "bad"
 	case h == accounthealth.Healthy:
 		return "good"
-	case h == accounthealth.Reconnecting:
+	case isRoutine(h):
 		return "none"
 	}
 	return "fair"
+}
+
+// isRoutine reports whether a health value is a normal step that needs no attention, although it is not Healthy.
+func isRoutine(h accounthealth.Health) bool {
+	return h == accounthealth.Reconnecting || h == accounthealth.Waiting || h == accounthealth.Returning
 }
 
 // healthChangedAt returns when an account entered its current health state. It returns nil for a freeze or an unhealthy
@@ -195,6 +203,9 @@ func problemSummary(a *adminv1.Account) string {
 }
 
 func ownProblemSummary(a *adminv1.Account) string {
+	if accounthealth.ForAccount(a) == accounthealth.Returning {
+		return "returning to the built-in provider"
+	}
 	if a.GetProblem() != "" || ownHealth(a) == string(accounthealth.Healthy) {
 		return a.GetProblem()
 	}

@@ -30,6 +30,8 @@ type AccountsStatus struct {
 	// ByCacheFields lists the connected accounts by their agent's setting.
 	ByCacheFields map[cachefields.Mode][]string
 	Permissions   map[string]permission.Set
+	// Progress is nil if the accounts cannot be listed.
+	Progress *accounthealth.Progress
 	// UsesFiat is nil if no plugin has reported whether Clouddriver uses Fiat.
 	UsesFiat *bool
 }
@@ -56,6 +58,7 @@ func accountChecks() []check {
 		}, checkAccounts},
 		outcomeCheck(accounthealth.CheckCached, "no agent reports resources that do not reach the cache"),
 		outcomeCheck(accounthealth.CheckWritable, "no account's last change was blocked by a fault of its cluster"),
+		outcomeCheck(accounthealth.CheckMoving, "no account is waiting for a handover or returning"),
 		{"accounts-permissions", "the permissions of every account allow some role to deploy", accountsSkipReason,
 			checkPermissions},
 		{"accounts-moved", "no account has moved to another cluster without approval", accountsSkipReason,

@@ -22,7 +22,8 @@ const maxUnhealthySeries = 100
 
 var (
 	accountsDesc = prometheus.NewDesc("fairlead_bridge_accounts",
-		"Accounts by state: connected, stale (disconnected), paused (caching is paused) or released (served by the built-in Kubernetes provider).", []string{"state"}, nil)
+		"Accounts by state: connected, stale (disconnected), paused (caching is paused), waiting (for a handover), "+
+			"returning or released (to the built-in Kubernetes provider).", []string{"state"}, nil)
 	unhealthyDurationDesc = prometheus.NewDesc("fairlead_bridge_account_unwell_seconds",
 		"How long an account has been unhealthy, by reason: agent_away (disconnected), problem (cluster or credentials error) or refused (rejected by the bridge). Limited to the 100 longest durations.", []string{"account", "why"}, nil)
 	unhealthyCountDesc = prometheus.NewDesc("fairlead_bridge_accounts_unwell", "Unhealthy accounts, by reason.",
@@ -64,7 +65,8 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 	collectListFailures(out, snapshot.Registered)
 
 	states := map[accounthealth.State]int{accounthealth.StateConnected: 0, accounthealth.StateStale: 0,
-		accounthealth.StatePaused: 0, accounthealth.StateReturned: 0}
+		accounthealth.StatePaused: 0, accounthealth.StateReturned: 0, accounthealth.StateWaiting: 0,
+		accounthealth.StateReturning: 0}
 	counts := map[string]int{accounthealth.AlertAgentAway: 0, accounthealth.AlertProblem: 0,
 		accounthealth.AlertRejected: 0}
 	var list []unhealthyAccount

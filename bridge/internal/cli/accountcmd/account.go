@@ -61,7 +61,7 @@ func showCommand(o *cmdutil.Options) *cobra.Command {
 func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse, now time.Time) {
 	a := r.GetAccount()
 	output.PrintRow(w, "ACCOUNT", a.GetName())
-	output.PrintRow(w, "HEALTH", accounthealth.Label(a))
+	output.PrintRow(w, "HEALTH", accounthealth.ForAccount(a).String())
 	if reason := unhealthyReason(a); reason != "" {
 		output.PrintRow(w, "REASON", reason)
 	}

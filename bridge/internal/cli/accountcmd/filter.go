@@ -58,9 +58,11 @@ func (f *accountFilter) isEmpty() bool {
 
 func (f *accountFilter) matches(a *adminv1.Account) bool {
 	hasState := func(state string) bool {
-		// A frozen account can report a more severe health value than Frozen, so check for a freeze separately.
-		return state == a.GetState() || strings.EqualFold(state, accounthealth.ForAccount(a).String()) ||
-			state == "frozen" && a.GetFreeze() != nil
+		if state == "frozen" {
+			return a.GetFreeze() != nil // A frozen account can have a more severe health than Frozen.
+		}
+		// Scripts select a waiting or returning account by the values in its JSON, which differ from its health.
+		return state == a.GetState() || state == a.GetHealth() || state == string(accounthealth.ForAccount(a))
 	}
 	return (len(f.namePatterns) == 0 || glob.MatchAny(f.namePatterns, a.GetName())) &&
 		(len(f.states) == 0 || slices.ContainsFunc(f.states, hasState)) &&

@@ -44,7 +44,7 @@ a bridge restart. Press Ctrl-C to stop it.`,
 	}
 	flags := list.Flags()
 	flags.StringSliceVar(&states, "state", nil, "filter by health (healthy, degraded, disconnected, reconnecting, "+
-		"paused, frozen) or by the state field of the JSON output")
+		"paused, frozen, waiting, returning) or by the state field of the JSON output")
 	flags.StringVarP(&selector, "selector", "l", "", "filter by a Kubernetes label selector, such as env=prod,tier!=edge")
 	flags.BoolVarP(&watch, "watch", "w", false, "keep running and print accounts when they change")
 	return cmdutil.WithNameOutput(list)
@@ -89,6 +89,8 @@ func printAccounts(o *cmdutil.Options, w io.Writer, accounts []*adminv1.Account,
 func sortByUrgency(accounts []*adminv1.Account) []*adminv1.Account {
 	rank := func(a *adminv1.Account) int {
 		switch {
+		case accounthealth.StateOf(a).IsMoving():
+			return 2
 		case a.GetProblem() != "":
 			return 0
 		case accounthealth.ForAccount(a).NeedsAttention():
@@ -126,7 +128,7 @@ func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 	} else if a.GetPolling() && a.GetState() == "connected" {
 		kinds = "polling"
 	}
-	cells := []string{a.GetName(), accounthealth.Label(a), accounthealth.ConnectionStatus(a),
+	cells := []string{a.GetName(), accounthealth.ForAccount(a).String(), accounthealth.ConnectionStatus(a),
 		a.GetAgent(), lastSeen, a.GetServerVersion(), accounthealth.FormatNamespaceCount(a), kinds}
 	if wide {
 		cells = append(cells, output.FormatAgo(a.GetSince(), now), fmt.Sprint(a.GetEpoch()),
@@ -139,7 +141,11 @@ func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 // unhealthyReason returns why an account is not healthy. It returns "" for a healthy account.
 func unhealthyReason(a *adminv1.Account) string {
 	var reasons []string
-	switch state := a.GetState(); state {
+	switch state := accounthealth.StateOf(a); state {
+	case "waiting":
+		return a.GetProblem() // An earlier bridge also reports a freeze, which does not apply.
+	case "returning":
+		return "returning to the built-in Kubernetes provider"
 	case "connected":
 	case "stale":
 		if accounthealth.IsReconnecting(a) {
@@ -153,7 +159,7 @@ func unhealthyReason(a *adminv1.Account) string {
 		reasons = append(reasons, "released to the built-in Kubernetes provider")
 	default:
 		if a.GetProblem() == "" {
-			reasons = append(reasons, "no agent serves the account (state: "+strings.ToUpper(state)+")")
+			reasons = append(reasons, "no agent serves the account (state: "+state.Label()+")")
 		}
 	}
 	if a.GetProblem() != "" {

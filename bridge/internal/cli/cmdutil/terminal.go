@@ -80,8 +80,6 @@ var cellColors = map[string]string{
 	"Healthy": green, "Connected": green, "in sync": green, "Degraded": yellow, "Paused": yellow, "Frozen": yellow,
 	"Disconnected": red, "Not loaded": red, "Rejected": red, "rejected": red, "error": red,
 
-	"Waiting for adopt": yellow, "Waiting": yellow,
-
 	"healthy": green, "complete": green, "stopped": red, "interrupted": red, "partial": yellow, "progressing": yellow,
 	"degraded": red, "stale": yellow,
 }

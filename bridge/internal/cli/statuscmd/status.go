@@ -24,7 +24,10 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Short: "Show the status of a bridge and a summary of account health",
 		Long: `Show the problems of the installation, each with its severity and the next command. The output also
 includes the bridge's version, CA pin and cache mode, a summary of account health, and the agents
-that are connected to this bridge. Run "fairlead agent list" to see the agents of all bridges.`,
+that are connected to this bridge. Run "fairlead agent list" to see the agents of all bridges.
+
+While you move built-in accounts to agents, the output also shows how many have moved, and what the
+others lack.`,
 		Example: `  fairlead status
   fairlead status -o json`,
 		Args: cmdutil.RangeArgs(0, 0),
@@ -47,6 +50,7 @@ that are connected to this bridge. Run "fairlead agent list" to see the agents o
 				} else {
 					printHealthSummary(w, accounts.GetAccounts())
 				}
+				printMoveProgress(w, status.GetMoveProgress())
 				fmt.Fprintln(w)
 				printSessions(o, w, status, time.Now())
 			})
@@ -62,12 +66,8 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 		return
 	}
 	names := map[accounthealth.Health][]string{}
-	var waiting, incomplete []string
+	var incomplete []string
 	for _, a := range accounts {
-		if accounthealth.IsWaiting(a) {
-			waiting = append(waiting, a.GetName())
-			continue
-		}
 		health := accounthealth.ForAccount(a)
 		names[health] = append(names[health], a.GetName())
 		if len(a.GetListFailures()) > 0 {
@@ -86,12 +86,22 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 		}
 		fmt.Fprintf(w, "  %s\t%s\n", health, output.OneLine(text))
 	}
-	if len(waiting) > 0 {
-		fmt.Fprintf(w, "  %s\t%d (%s)\n", accounthealth.WaitingLabel, len(waiting),
-			output.OneLine(output.TruncateList(waiting)))
-	}
 	if len(incomplete) > 0 {
 		output.PrintRow(w, "NOT FULLY CACHED", fmt.Sprintf("%d (%s)", len(incomplete), output.TruncateList(incomplete)))
+	}
+}
+
+// printMoveProgress prints how many built-in accounts have moved, and what the others lack. p may be nil.
+func printMoveProgress(w io.Writer, p *adminv1.MoveProgress) {
+	if p == nil {
+		return
+	}
+	fmt.Fprintln(w)
+	output.PrintRow(w, "BUILT-IN ACCOUNTS", fmt.Sprintf("%d of %d moved", p.GetMoved(), p.GetTotal()))
+	for _, remaining := range p.GetRemaining() {
+		names := remaining.GetAccounts()
+		fmt.Fprintf(w, "  %d %s\n", len(names), output.OneLine(remaining.GetText()+": "+output.TruncateList(names)))
+		fmt.Fprintf(w, "    run: %s\n", output.OneLine(remaining.GetCommand()))
 	}
 }
 

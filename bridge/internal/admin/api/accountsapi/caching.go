@@ -34,6 +34,7 @@ type CachingRegistry interface {
 	RemovalChecker
 	Get(name string) (accounts.Account, bool)
 	PausedAccounts() map[string]time.Time
+	Returning() map[string]store.AccountReturn
 	ReturnedAccounts() map[string]time.Time
 	Pause(ctx context.Context, name string) (found bool, err error)
 	Unpause(ctx context.Context, name string) (found bool, err error)
@@ -192,6 +193,10 @@ func (c *CachingHandler) validateResync(name, kind string) error {
 	if strings.ContainsAny(kind, " /\t\n") {
 		return connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("invalid kind %q; use a Clouddriver kind such as pod, replicaSet or Kind.group, as listed by \"fairlead account show\"", kind))
+	}
+	if _, isReturning := c.Registry.Returning()[name]; isReturning {
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"account %q is returning to Clouddriver's built-in provider, whose first poll updates the cache", name))
 	}
 	if since, isReturned := c.Registry.ReturnedAccounts()[name]; isReturned {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(

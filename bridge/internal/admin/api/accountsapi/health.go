@@ -163,6 +163,7 @@ func (l *AccountsHandler) redactRejections(ctx context.Context, rejections []rej
 		}
 		r.Agent = "(hidden)"
 		r.Reason = "see the agent's log for the reason, or ask an operator"
+		r.Blockers = nil
 		hidden = append(hidden, r)
 	}
 	return append(shown, hidden...)

@@ -119,6 +119,12 @@ func (s *StatusHandler) listTokens(ctx context.Context, loadTokens tokenLoader) 
 	return tokens
 }
 
+// newProgress returns the initial progress of the visible built-in accounts.
+func (s *StatusHandler) newProgress(visibility identity.Visibility) *accounthealth.Progress {
+	builtIn := s.Registry.BuiltIn()
+	return accounthealth.NewProgress(slices.DeleteFunc(builtIn.Names(), visibility.Excludes), builtIn.IsApproved)
+}
+
 // listAccounts evaluates the visible accounts, including those that never connected.
 func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus {
 	observations, err := s.Accounts.ObserveAccounts(ctx)
@@ -131,6 +137,7 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 		Declarations:  make([]*linkv1.Account, 0, count),
 		ByCacheFields: map[cachefields.Mode][]string{},
 		Permissions:   make(map[string]permission.Set, count),
+		Progress:      s.newProgress(admin.VisibilityFromContext(ctx)),
 	}
 	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
 		status.UsesFiat = selfCheck.FiatEnabled
@@ -141,6 +148,7 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 	for o := range observations {
 		result := accounthealth.Evaluate(o)
 		status.List = append(status.List, doctor.NewAccount(&result))
+		status.Progress.Add(&result)
 		registered := o.Registered
 		if registered == nil {
 			continue

@@ -89,7 +89,11 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 		response.RowsWritten, response.LinksWritten = s.Cache.CommittedTotals()
 		response.Operations = s.Runner.Count()
 	}
-	for _, f := range s.allProblems(ctx, own, s.fleetTarget(ctx)) {
+	fleet := s.fleetTarget(ctx)
+	if progress := fleet.Accounts.Progress; progress != nil {
+		response.MoveProgress = progress.ToProto()
+	}
+	for _, f := range s.allProblems(ctx, own, fleet) {
 		response.Findings = append(response.Findings, f.ToProto())
 		response.Problems = append(response.Problems, f.String())
 		response.ProblemCodes = append(response.ProblemCodes, string(f.Code))

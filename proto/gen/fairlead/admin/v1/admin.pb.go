@@ -78,7 +78,7 @@ func (x RotationProgress_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RotationProgress_State.Descriptor instead.
 func (RotationProgress_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63, 0}
 }
 
 // ErrorDetail is attached to NOT_FOUND errors, and to the errors for an invalid setting of a group.
@@ -219,7 +219,9 @@ type GetStatusResponse struct {
 	// earlier.
 	Findings []*Finding `protobuf:"bytes,21,rep,name=findings,proto3" json:"findings,omitempty"`
 	// Whether Clouddriver uses Fiat. Unset if no plugin has reported that to this bridge.
-	FiatEnabled   *bool `protobuf:"varint,22,opt,name=fiat_enabled,json=fiatEnabled,proto3,oneof" json:"fiat_enabled,omitempty"`
+	FiatEnabled *bool `protobuf:"varint,22,opt,name=fiat_enabled,json=fiatEnabled,proto3,oneof" json:"fiat_enabled,omitempty"`
+	// Set only while the caller's built-in accounts are being moved to agents.
+	MoveProgress  *MoveProgress `protobuf:"bytes,23,opt,name=move_progress,json=moveProgress,proto3" json:"move_progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -408,6 +410,155 @@ func (x *GetStatusResponse) GetFiatEnabled() bool {
 	return false
 }
 
+func (x *GetStatusResponse) GetMoveProgress() *MoveProgress {
+	if x != nil {
+		return x.MoveProgress
+	}
+	return nil
+}
+
+// MoveProgress counts the built-in accounts that have moved to agents.
+type MoveProgress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Moved uint32                 `protobuf:"varint,1,opt,name=moved,proto3" json:"moved,omitempty"`
+	Total uint32                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// The other accounts. Each is in one entry.
+	Remaining     []*UnmovedAccounts `protobuf:"bytes,3,rep,name=remaining,proto3" json:"remaining,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveProgress) Reset() {
+	*x = MoveProgress{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveProgress) ProtoMessage() {}
+
+func (x *MoveProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveProgress.ProtoReflect.Descriptor instead.
+func (*MoveProgress) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *MoveProgress) GetMoved() uint32 {
+	if x != nil {
+		return x.Moved
+	}
+	return 0
+}
+
+func (x *MoveProgress) GetTotal() uint32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *MoveProgress) GetRemaining() []*UnmovedAccounts {
+	if x != nil {
+		return x.Remaining
+	}
+	return nil
+}
+
+// UnmovedAccounts are built-in accounts that have not moved for the same reason.
+type UnmovedAccounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of:
+	//
+	//	waiting    no difference is known, but only a comparison shows whether the account is ready
+	//	blocked    the waiting agent differs from the built-in account
+	//	rejected   the agent is rejected, or cannot load the account
+	//	returning  the account is returning to the built-in provider
+	//	released   the account was released
+	//	no_agent   no agent is connected for the account
+	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The reason for display after the number of accounts, such as "blocked by access".
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// The sorted names of the accounts.
+	Accounts []string `protobuf:"bytes,3,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	// The next command to run.
+	Command       string `protobuf:"bytes,4,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnmovedAccounts) Reset() {
+	*x = UnmovedAccounts{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnmovedAccounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnmovedAccounts) ProtoMessage() {}
+
+func (x *UnmovedAccounts) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnmovedAccounts.ProtoReflect.Descriptor instead.
+func (*UnmovedAccounts) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *UnmovedAccounts) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *UnmovedAccounts) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *UnmovedAccounts) GetAccounts() []string {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+func (x *UnmovedAccounts) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 type Bridge struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -421,7 +572,7 @@ type Bridge struct {
 
 func (x *Bridge) Reset() {
 	*x = Bridge{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -433,7 +584,7 @@ func (x *Bridge) String() string {
 func (*Bridge) ProtoMessage() {}
 
 func (x *Bridge) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -446,7 +597,7 @@ func (x *Bridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridge.ProtoReflect.Descriptor instead.
 func (*Bridge) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Bridge) GetName() string {
@@ -497,7 +648,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +660,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +673,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Session) GetSession() string {
@@ -605,7 +756,7 @@ type ListAgentsRequest struct {
 
 func (x *ListAgentsRequest) Reset() {
 	*x = ListAgentsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -617,7 +768,7 @@ func (x *ListAgentsRequest) String() string {
 func (*ListAgentsRequest) ProtoMessage() {}
 
 func (x *ListAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -630,7 +781,7 @@ func (x *ListAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListAgentsRequest) GetOutdated() bool {
@@ -655,7 +806,7 @@ type ListAgentsResponse struct {
 
 func (x *ListAgentsResponse) Reset() {
 	*x = ListAgentsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +818,7 @@ func (x *ListAgentsResponse) String() string {
 func (*ListAgentsResponse) ProtoMessage() {}
 
 func (x *ListAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +831,7 @@ func (x *ListAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAgentsResponse.ProtoReflect.Descriptor instead.
 func (*ListAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListAgentsResponse) GetAgents() []*Agent {
@@ -741,7 +892,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +904,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +917,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Agent) GetAgent() string {
@@ -852,7 +1003,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +1015,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +1028,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListAccountsRequest) GetFindings() bool {
@@ -903,7 +1054,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +1066,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +1079,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -991,14 +1142,21 @@ type Account struct {
 	// The fields that the agent sends to the cache: "reduced" or "full". Empty if no agent has reported the cluster.
 	CacheFields string `protobuf:"bytes,21,opt,name=cache_fields,json=cacheFields,proto3" json:"cache_fields,omitempty"`
 	// Cache updates are paused. Unlike the state, this is also set while no agent is connected.
-	Paused        bool `protobuf:"varint,22,opt,name=paused,proto3" json:"paused,omitempty"`
+	Paused bool `protobuf:"varint,22,opt,name=paused,proto3" json:"paused,omitempty"`
+	// The same as state, except for two more values, which state and health do not have:
+	//
+	//	waiting    the built-in provider serves the account, and an agent waits for the handover
+	//	returning  the account is returning to the built-in provider
+	//
+	// Neither is a problem, although health is "degraded" or "paused". Empty for bridges of 0.6.0 and earlier.
+	DetailedState string `protobuf:"bytes,23,opt,name=detailed_state,json=detailedState,proto3" json:"detailed_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1168,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1181,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Account) GetName() string {
@@ -1180,6 +1338,13 @@ func (x *Account) GetPaused() bool {
 	return false
 }
 
+func (x *Account) GetDetailedState() string {
+	if x != nil {
+		return x.DetailedState
+	}
+	return ""
+}
+
 // ListFailure identifies resources whose cached rows may be out of date.
 type ListFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1201,7 +1366,7 @@ type ListFailure struct {
 
 func (x *ListFailure) Reset() {
 	*x = ListFailure{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1378,7 @@ func (x *ListFailure) String() string {
 func (*ListFailure) ProtoMessage() {}
 
 func (x *ListFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1391,7 @@ func (x *ListFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFailure.ProtoReflect.Descriptor instead.
 func (*ListFailure) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListFailure) GetKind() string {
@@ -1280,7 +1445,7 @@ type GetAccountRequest struct {
 
 func (x *GetAccountRequest) Reset() {
 	*x = GetAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1457,7 @@ func (x *GetAccountRequest) String() string {
 func (*GetAccountRequest) ProtoMessage() {}
 
 func (x *GetAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1470,7 @@ func (x *GetAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccountRequest.ProtoReflect.Descriptor instead.
 func (*GetAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetAccountRequest) GetName() string {
@@ -1329,7 +1494,7 @@ type GetAccountResponse struct {
 
 func (x *GetAccountResponse) Reset() {
 	*x = GetAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1506,7 @@ func (x *GetAccountResponse) String() string {
 func (*GetAccountResponse) ProtoMessage() {}
 
 func (x *GetAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1519,7 @@ func (x *GetAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccountResponse.ProtoReflect.Descriptor instead.
 func (*GetAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetAccountResponse) GetAccount() *Account {
@@ -1403,7 +1568,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1580,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1593,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Finding) GetCheck() string {
@@ -1502,7 +1667,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1679,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1692,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 type DiagnoseResponse struct {
@@ -1548,7 +1713,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1725,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1738,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DiagnoseResponse) GetFindings() []*Finding {
@@ -1634,7 +1799,7 @@ type DatabaseLocation struct {
 
 func (x *DatabaseLocation) Reset() {
 	*x = DatabaseLocation{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1811,7 @@ func (x *DatabaseLocation) String() string {
 func (*DatabaseLocation) ProtoMessage() {}
 
 func (x *DatabaseLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1824,7 @@ func (x *DatabaseLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseLocation.ProtoReflect.Descriptor instead.
 func (*DatabaseLocation) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DatabaseLocation) GetProduct() string {
@@ -1698,7 +1863,7 @@ type GetSupportRequest struct {
 
 func (x *GetSupportRequest) Reset() {
 	*x = GetSupportRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1875,7 @@ func (x *GetSupportRequest) String() string {
 func (*GetSupportRequest) ProtoMessage() {}
 
 func (x *GetSupportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1888,7 @@ func (x *GetSupportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSupportRequest.ProtoReflect.Descriptor instead.
 func (*GetSupportRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 type GetSupportResponse struct {
@@ -1735,7 +1900,7 @@ type GetSupportResponse struct {
 
 func (x *GetSupportResponse) Reset() {
 	*x = GetSupportResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1747,7 +1912,7 @@ func (x *GetSupportResponse) String() string {
 func (*GetSupportResponse) ProtoMessage() {}
 
 func (x *GetSupportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1760,7 +1925,7 @@ func (x *GetSupportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSupportResponse.ProtoReflect.Descriptor instead.
 func (*GetSupportResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetSupportResponse) GetFiles() []*SupportFile {
@@ -1780,7 +1945,7 @@ type SupportFile struct {
 
 func (x *SupportFile) Reset() {
 	*x = SupportFile{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1957,7 @@ func (x *SupportFile) String() string {
 func (*SupportFile) ProtoMessage() {}
 
 func (x *SupportFile) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1970,7 @@ func (x *SupportFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupportFile.ProtoReflect.Descriptor instead.
 func (*SupportFile) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SupportFile) GetName() string {
@@ -1832,7 +1997,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +2009,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +2022,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -1877,7 +2042,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1889,7 +2054,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1902,7 +2067,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetLogLevelResponse) GetLevel() string {
@@ -1928,7 +2093,7 @@ type PauseAccountRequest struct {
 
 func (x *PauseAccountRequest) Reset() {
 	*x = PauseAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1940,7 +2105,7 @@ func (x *PauseAccountRequest) String() string {
 func (*PauseAccountRequest) ProtoMessage() {}
 
 func (x *PauseAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1953,7 +2118,7 @@ func (x *PauseAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAccountRequest.ProtoReflect.Descriptor instead.
 func (*PauseAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PauseAccountRequest) GetName() string {
@@ -1971,7 +2136,7 @@ type PauseAccountResponse struct {
 
 func (x *PauseAccountResponse) Reset() {
 	*x = PauseAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2148,7 @@ func (x *PauseAccountResponse) String() string {
 func (*PauseAccountResponse) ProtoMessage() {}
 
 func (x *PauseAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2161,7 @@ func (x *PauseAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAccountResponse.ProtoReflect.Descriptor instead.
 func (*PauseAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 type AcknowledgeAccountRequest struct {
@@ -2008,7 +2173,7 @@ type AcknowledgeAccountRequest struct {
 
 func (x *AcknowledgeAccountRequest) Reset() {
 	*x = AcknowledgeAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2185,7 @@ func (x *AcknowledgeAccountRequest) String() string {
 func (*AcknowledgeAccountRequest) ProtoMessage() {}
 
 func (x *AcknowledgeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +2198,7 @@ func (x *AcknowledgeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeAccountRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AcknowledgeAccountRequest) GetName() string {
@@ -2051,7 +2216,7 @@ type AcknowledgeAccountResponse struct {
 
 func (x *AcknowledgeAccountResponse) Reset() {
 	*x = AcknowledgeAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2228,7 @@ func (x *AcknowledgeAccountResponse) String() string {
 func (*AcknowledgeAccountResponse) ProtoMessage() {}
 
 func (x *AcknowledgeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2241,7 @@ func (x *AcknowledgeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeAccountResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 type RemoveAccountRequest struct {
@@ -2088,7 +2253,7 @@ type RemoveAccountRequest struct {
 
 func (x *RemoveAccountRequest) Reset() {
 	*x = RemoveAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2100,7 +2265,7 @@ func (x *RemoveAccountRequest) String() string {
 func (*RemoveAccountRequest) ProtoMessage() {}
 
 func (x *RemoveAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2113,7 +2278,7 @@ func (x *RemoveAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAccountRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RemoveAccountRequest) GetName() string {
@@ -2135,7 +2300,7 @@ type RemoveAccountResponse struct {
 
 func (x *RemoveAccountResponse) Reset() {
 	*x = RemoveAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2147,7 +2312,7 @@ func (x *RemoveAccountResponse) String() string {
 func (*RemoveAccountResponse) ProtoMessage() {}
 
 func (x *RemoveAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2160,7 +2325,7 @@ func (x *RemoveAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAccountResponse.ProtoReflect.Descriptor instead.
 func (*RemoveAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RemoveAccountResponse) GetRowsDeleted() uint64 {
@@ -2186,7 +2351,7 @@ type PreviewAccountRemovalRequest struct {
 
 func (x *PreviewAccountRemovalRequest) Reset() {
 	*x = PreviewAccountRemovalRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2363,7 @@ func (x *PreviewAccountRemovalRequest) String() string {
 func (*PreviewAccountRemovalRequest) ProtoMessage() {}
 
 func (x *PreviewAccountRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2376,7 @@ func (x *PreviewAccountRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewAccountRemovalRequest.ProtoReflect.Descriptor instead.
 func (*PreviewAccountRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PreviewAccountRemovalRequest) GetNames() []string {
@@ -2231,7 +2396,7 @@ type PreviewAccountRemovalResponse struct {
 
 func (x *PreviewAccountRemovalResponse) Reset() {
 	*x = PreviewAccountRemovalResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2408,7 @@ func (x *PreviewAccountRemovalResponse) String() string {
 func (*PreviewAccountRemovalResponse) ProtoMessage() {}
 
 func (x *PreviewAccountRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2421,7 @@ func (x *PreviewAccountRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewAccountRemovalResponse.ProtoReflect.Descriptor instead.
 func (*PreviewAccountRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PreviewAccountRemovalResponse) GetImpacts() []*RemovalImpact {
@@ -2284,7 +2449,7 @@ type RemovalImpact struct {
 
 func (x *RemovalImpact) Reset() {
 	*x = RemovalImpact{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2461,7 @@ func (x *RemovalImpact) String() string {
 func (*RemovalImpact) ProtoMessage() {}
 
 func (x *RemovalImpact) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2474,7 @@ func (x *RemovalImpact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalImpact.ProtoReflect.Descriptor instead.
 func (*RemovalImpact) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RemovalImpact) GetAccount() string {
@@ -2361,7 +2526,7 @@ type RemovalEffect struct {
 
 func (x *RemovalEffect) Reset() {
 	*x = RemovalEffect{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2373,7 +2538,7 @@ func (x *RemovalEffect) String() string {
 func (*RemovalEffect) ProtoMessage() {}
 
 func (x *RemovalEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2386,7 +2551,7 @@ func (x *RemovalEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalEffect.ProtoReflect.Descriptor instead.
 func (*RemovalEffect) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RemovalEffect) GetName() string {
@@ -2428,7 +2593,7 @@ type ReleaseAccountRequest struct {
 
 func (x *ReleaseAccountRequest) Reset() {
 	*x = ReleaseAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2605,7 @@ func (x *ReleaseAccountRequest) String() string {
 func (*ReleaseAccountRequest) ProtoMessage() {}
 
 func (x *ReleaseAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2618,7 @@ func (x *ReleaseAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseAccountRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReleaseAccountRequest) GetName() string {
@@ -2481,7 +2646,7 @@ type ReleaseAccountResponse struct {
 
 func (x *ReleaseAccountResponse) Reset() {
 	*x = ReleaseAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2658,7 @@ func (x *ReleaseAccountResponse) String() string {
 func (*ReleaseAccountResponse) ProtoMessage() {}
 
 func (x *ReleaseAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2671,7 @@ func (x *ReleaseAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseAccountResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReleaseAccountResponse) GetRowsDeleted() uint64 {
@@ -2532,7 +2697,7 @@ type ResumeAccountRequest struct {
 
 func (x *ResumeAccountRequest) Reset() {
 	*x = ResumeAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2709,7 @@ func (x *ResumeAccountRequest) String() string {
 func (*ResumeAccountRequest) ProtoMessage() {}
 
 func (x *ResumeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2722,7 @@ func (x *ResumeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAccountRequest.ProtoReflect.Descriptor instead.
 func (*ResumeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ResumeAccountRequest) GetName() string {
@@ -2575,7 +2740,7 @@ type ResumeAccountResponse struct {
 
 func (x *ResumeAccountResponse) Reset() {
 	*x = ResumeAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2752,7 @@ func (x *ResumeAccountResponse) String() string {
 func (*ResumeAccountResponse) ProtoMessage() {}
 
 func (x *ResumeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2765,7 @@ func (x *ResumeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAccountResponse.ProtoReflect.Descriptor instead.
 func (*ResumeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 type AllowClusterMoveRequest struct {
@@ -2614,7 +2779,7 @@ type AllowClusterMoveRequest struct {
 
 func (x *AllowClusterMoveRequest) Reset() {
 	*x = AllowClusterMoveRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2626,7 +2791,7 @@ func (x *AllowClusterMoveRequest) String() string {
 func (*AllowClusterMoveRequest) ProtoMessage() {}
 
 func (x *AllowClusterMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2639,7 +2804,7 @@ func (x *AllowClusterMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowClusterMoveRequest.ProtoReflect.Descriptor instead.
 func (*AllowClusterMoveRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AllowClusterMoveRequest) GetName() string {
@@ -2666,7 +2831,7 @@ type AllowClusterMoveResponse struct {
 
 func (x *AllowClusterMoveResponse) Reset() {
 	*x = AllowClusterMoveResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2678,7 +2843,7 @@ func (x *AllowClusterMoveResponse) String() string {
 func (*AllowClusterMoveResponse) ProtoMessage() {}
 
 func (x *AllowClusterMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2691,7 +2856,7 @@ func (x *AllowClusterMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowClusterMoveResponse.ProtoReflect.Descriptor instead.
 func (*AllowClusterMoveResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AllowClusterMoveResponse) GetCurrent() bool {
@@ -2714,7 +2879,7 @@ type AllowReplacementRequest struct {
 
 func (x *AllowReplacementRequest) Reset() {
 	*x = AllowReplacementRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2726,7 +2891,7 @@ func (x *AllowReplacementRequest) String() string {
 func (*AllowReplacementRequest) ProtoMessage() {}
 
 func (x *AllowReplacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2739,7 +2904,7 @@ func (x *AllowReplacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowReplacementRequest.ProtoReflect.Descriptor instead.
 func (*AllowReplacementRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AllowReplacementRequest) GetName() string {
@@ -2771,7 +2936,7 @@ type AllowReplacementResponse struct {
 
 func (x *AllowReplacementResponse) Reset() {
 	*x = AllowReplacementResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2948,7 @@ func (x *AllowReplacementResponse) String() string {
 func (*AllowReplacementResponse) ProtoMessage() {}
 
 func (x *AllowReplacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2961,7 @@ func (x *AllowReplacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowReplacementResponse.ProtoReflect.Descriptor instead.
 func (*AllowReplacementResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 // AccountPermissions lists the Spinnaker roles that can use an account. Without any role, every user has access.
@@ -2810,7 +2975,7 @@ type AccountPermissions struct {
 
 func (x *AccountPermissions) Reset() {
 	*x = AccountPermissions{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2822,7 +2987,7 @@ func (x *AccountPermissions) String() string {
 func (*AccountPermissions) ProtoMessage() {}
 
 func (x *AccountPermissions) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2835,7 +3000,7 @@ func (x *AccountPermissions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountPermissions.ProtoReflect.Descriptor instead.
 func (*AccountPermissions) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AccountPermissions) GetRead() []string {
@@ -2863,7 +3028,7 @@ type ResyncAccountRequest struct {
 
 func (x *ResyncAccountRequest) Reset() {
 	*x = ResyncAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2875,7 +3040,7 @@ func (x *ResyncAccountRequest) String() string {
 func (*ResyncAccountRequest) ProtoMessage() {}
 
 func (x *ResyncAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2888,7 +3053,7 @@ func (x *ResyncAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncAccountRequest.ProtoReflect.Descriptor instead.
 func (*ResyncAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ResyncAccountRequest) GetName() string {
@@ -2919,7 +3084,7 @@ type ResyncAccountResponse struct {
 
 func (x *ResyncAccountResponse) Reset() {
 	*x = ResyncAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2931,7 +3096,7 @@ func (x *ResyncAccountResponse) String() string {
 func (*ResyncAccountResponse) ProtoMessage() {}
 
 func (x *ResyncAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2944,7 +3109,7 @@ func (x *ResyncAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncAccountResponse.ProtoReflect.Descriptor instead.
 func (*ResyncAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ResyncAccountResponse) GetGroups() []*ResyncedGroup {
@@ -2984,7 +3149,7 @@ type ResyncedGroup struct {
 
 func (x *ResyncedGroup) Reset() {
 	*x = ResyncedGroup{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2996,7 +3161,7 @@ func (x *ResyncedGroup) String() string {
 func (*ResyncedGroup) ProtoMessage() {}
 
 func (x *ResyncedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3009,7 +3174,7 @@ func (x *ResyncedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncedGroup.ProtoReflect.Descriptor instead.
 func (*ResyncedGroup) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ResyncedGroup) GetKind() string {
@@ -3065,7 +3230,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3077,7 +3242,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3090,7 +3255,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CreateTokenRequest) GetAccounts() []string {
@@ -3156,7 +3321,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3333,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3346,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateTokenResponse) GetId() string {
@@ -3220,7 +3385,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3397,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3410,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 type ListTokensResponse struct {
@@ -3257,7 +3422,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3269,7 +3434,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3282,7 +3447,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListTokensResponse) GetTokens() []*Token {
@@ -3315,7 +3480,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3492,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3505,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Token) GetId() string {
@@ -3436,7 +3601,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3448,7 +3613,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3461,7 +3626,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -3479,7 +3644,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3491,7 +3656,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3504,7 +3669,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 type ExecuteRequest struct {
@@ -3524,7 +3689,7 @@ type ExecuteRequest struct {
 
 func (x *ExecuteRequest) Reset() {
 	*x = ExecuteRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3536,7 +3701,7 @@ func (x *ExecuteRequest) String() string {
 func (*ExecuteRequest) ProtoMessage() {}
 
 func (x *ExecuteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3549,7 +3714,7 @@ func (x *ExecuteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteRequest.ProtoReflect.Descriptor instead.
 func (*ExecuteRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExecuteRequest) GetAccount() string {
@@ -3609,7 +3774,7 @@ type ExecuteResponse struct {
 
 func (x *ExecuteResponse) Reset() {
 	*x = ExecuteResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3786,7 @@ func (x *ExecuteResponse) String() string {
 func (*ExecuteResponse) ProtoMessage() {}
 
 func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3799,7 @@ func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ExecuteResponse) GetFrame() isExecuteResponse_Frame {
@@ -3730,7 +3895,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3742,7 +3907,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3755,7 +3920,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListAuditRequest) GetLimit() uint32 {
@@ -3816,7 +3981,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3828,7 +3993,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3841,7 +4006,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListAuditResponse) GetEntries() []*AuditEntry {
@@ -3881,7 +4046,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +4058,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +4071,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AuditEntry) GetId() uint64 {
@@ -4015,7 +4180,7 @@ type RotateKeyRequest struct {
 
 func (x *RotateKeyRequest) Reset() {
 	*x = RotateKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4027,7 +4192,7 @@ func (x *RotateKeyRequest) String() string {
 func (*RotateKeyRequest) ProtoMessage() {}
 
 func (x *RotateKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4040,7 +4205,7 @@ func (x *RotateKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 type RotateKeyResponse struct {
@@ -4054,7 +4219,7 @@ type RotateKeyResponse struct {
 
 func (x *RotateKeyResponse) Reset() {
 	*x = RotateKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4066,7 +4231,7 @@ func (x *RotateKeyResponse) String() string {
 func (*RotateKeyResponse) ProtoMessage() {}
 
 func (x *RotateKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4079,7 +4244,7 @@ func (x *RotateKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RotateKeyResponse) GetKeyId() string {
@@ -4111,7 +4276,7 @@ type ReplaceAuthorityRequest struct {
 
 func (x *ReplaceAuthorityRequest) Reset() {
 	*x = ReplaceAuthorityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4123,7 +4288,7 @@ func (x *ReplaceAuthorityRequest) String() string {
 func (*ReplaceAuthorityRequest) ProtoMessage() {}
 
 func (x *ReplaceAuthorityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4136,7 +4301,7 @@ func (x *ReplaceAuthorityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthorityRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthorityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReplaceAuthorityRequest) GetStep() string {
@@ -4181,7 +4346,7 @@ type ReplaceAuthorityResponse struct {
 
 func (x *ReplaceAuthorityResponse) Reset() {
 	*x = ReplaceAuthorityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4193,7 +4358,7 @@ func (x *ReplaceAuthorityResponse) String() string {
 func (*ReplaceAuthorityResponse) ProtoMessage() {}
 
 func (x *ReplaceAuthorityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4206,7 +4371,7 @@ func (x *ReplaceAuthorityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthorityResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthorityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ReplaceAuthorityResponse) GetPin() string {
@@ -4266,7 +4431,7 @@ type RotationProgress struct {
 
 func (x *RotationProgress) Reset() {
 	*x = RotationProgress{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4278,7 +4443,7 @@ func (x *RotationProgress) String() string {
 func (*RotationProgress) ProtoMessage() {}
 
 func (x *RotationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4291,7 +4456,7 @@ func (x *RotationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationProgress.ProtoReflect.Descriptor instead.
 func (*RotationProgress) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RotationProgress) GetStep() string {
@@ -4345,7 +4510,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4357,7 +4522,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4370,7 +4535,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListOperationsRequest) GetAccount() string {
@@ -4466,7 +4631,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4478,7 +4643,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4491,7 +4656,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListOperationsResponse) GetOperations() []*Operation {
@@ -4550,7 +4715,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4562,7 +4727,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4575,7 +4740,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Operation) GetId() string {
@@ -4733,7 +4898,7 @@ type ListOperationsModesRequest struct {
 
 func (x *ListOperationsModesRequest) Reset() {
 	*x = ListOperationsModesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4745,7 +4910,7 @@ func (x *ListOperationsModesRequest) String() string {
 func (*ListOperationsModesRequest) ProtoMessage() {}
 
 func (x *ListOperationsModesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4758,7 +4923,7 @@ func (x *ListOperationsModesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsModesRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsModesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 type ListOperationsModesResponse struct {
@@ -4772,7 +4937,7 @@ type ListOperationsModesResponse struct {
 
 func (x *ListOperationsModesResponse) Reset() {
 	*x = ListOperationsModesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4784,7 +4949,7 @@ func (x *ListOperationsModesResponse) String() string {
 func (*ListOperationsModesResponse) ProtoMessage() {}
 
 func (x *ListOperationsModesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4797,7 +4962,7 @@ func (x *ListOperationsModesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsModesResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsModesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListOperationsModesResponse) GetDefaultMode() string {
@@ -4827,7 +4992,7 @@ type OperationsMode struct {
 
 func (x *OperationsMode) Reset() {
 	*x = OperationsMode{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4839,7 +5004,7 @@ func (x *OperationsMode) String() string {
 func (*OperationsMode) ProtoMessage() {}
 
 func (x *OperationsMode) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4852,7 +5017,7 @@ func (x *OperationsMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationsMode.ProtoReflect.Descriptor instead.
 func (*OperationsMode) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *OperationsMode) GetPattern() string {
@@ -4888,7 +5053,7 @@ type SetOperationsModeRequest struct {
 
 func (x *SetOperationsModeRequest) Reset() {
 	*x = SetOperationsModeRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +5065,7 @@ func (x *SetOperationsModeRequest) String() string {
 func (*SetOperationsModeRequest) ProtoMessage() {}
 
 func (x *SetOperationsModeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4913,7 +5078,7 @@ func (x *SetOperationsModeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperationsModeRequest.ProtoReflect.Descriptor instead.
 func (*SetOperationsModeRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SetOperationsModeRequest) GetPattern() string {
@@ -4938,7 +5103,7 @@ type SetOperationsModeResponse struct {
 
 func (x *SetOperationsModeResponse) Reset() {
 	*x = SetOperationsModeResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4950,7 +5115,7 @@ func (x *SetOperationsModeResponse) String() string {
 func (*SetOperationsModeResponse) ProtoMessage() {}
 
 func (x *SetOperationsModeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4963,7 +5128,7 @@ func (x *SetOperationsModeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperationsModeResponse.ProtoReflect.Descriptor instead.
 func (*SetOperationsModeResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 type IssuePluginCertificateRequest struct {
@@ -4979,7 +5144,7 @@ type IssuePluginCertificateRequest struct {
 
 func (x *IssuePluginCertificateRequest) Reset() {
 	*x = IssuePluginCertificateRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4991,7 +5156,7 @@ func (x *IssuePluginCertificateRequest) String() string {
 func (*IssuePluginCertificateRequest) ProtoMessage() {}
 
 func (x *IssuePluginCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5004,7 +5169,7 @@ func (x *IssuePluginCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuePluginCertificateRequest.ProtoReflect.Descriptor instead.
 func (*IssuePluginCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *IssuePluginCertificateRequest) GetCsr() []byte {
@@ -5043,7 +5208,7 @@ type IssuePluginCertificateResponse struct {
 
 func (x *IssuePluginCertificateResponse) Reset() {
 	*x = IssuePluginCertificateResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5055,7 +5220,7 @@ func (x *IssuePluginCertificateResponse) String() string {
 func (*IssuePluginCertificateResponse) ProtoMessage() {}
 
 func (x *IssuePluginCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5068,7 +5233,7 @@ func (x *IssuePluginCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuePluginCertificateResponse.ProtoReflect.Descriptor instead.
 func (*IssuePluginCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *IssuePluginCertificateResponse) GetId() string {
@@ -5115,7 +5280,7 @@ type ListDynamicAccountsRequest struct {
 
 func (x *ListDynamicAccountsRequest) Reset() {
 	*x = ListDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5127,7 +5292,7 @@ func (x *ListDynamicAccountsRequest) String() string {
 func (*ListDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *ListDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5140,7 +5305,7 @@ func (x *ListDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListDynamicAccountsRequest) GetNames() []string {
@@ -5196,7 +5361,7 @@ type ListDynamicAccountsResponse struct {
 
 func (x *ListDynamicAccountsResponse) Reset() {
 	*x = ListDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5208,7 +5373,7 @@ func (x *ListDynamicAccountsResponse) String() string {
 func (*ListDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *ListDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5221,7 +5386,7 @@ func (x *ListDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListDynamicAccountsResponse) GetAccounts() []*DynamicAccount {
@@ -5265,7 +5430,7 @@ type FoundAccounts struct {
 
 func (x *FoundAccounts) Reset() {
 	*x = FoundAccounts{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5277,7 +5442,7 @@ func (x *FoundAccounts) String() string {
 func (*FoundAccounts) ProtoMessage() {}
 
 func (x *FoundAccounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5290,7 +5455,7 @@ func (x *FoundAccounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAccounts.ProtoReflect.Descriptor instead.
 func (*FoundAccounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *FoundAccounts) GetSource() string {
@@ -5410,7 +5575,7 @@ type DynamicAccount struct {
 
 func (x *DynamicAccount) Reset() {
 	*x = DynamicAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5422,7 +5587,7 @@ func (x *DynamicAccount) String() string {
 func (*DynamicAccount) ProtoMessage() {}
 
 func (x *DynamicAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5435,7 +5600,7 @@ func (x *DynamicAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DynamicAccount.ProtoReflect.Descriptor instead.
 func (*DynamicAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DynamicAccount) GetName() string {
@@ -5555,7 +5720,7 @@ type PutDynamicAccountsRequest struct {
 
 func (x *PutDynamicAccountsRequest) Reset() {
 	*x = PutDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5567,7 +5732,7 @@ func (x *PutDynamicAccountsRequest) String() string {
 func (*PutDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *PutDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5580,7 +5745,7 @@ func (x *PutDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*PutDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PutDynamicAccountsRequest) GetDefinitions() []string {
@@ -5628,7 +5793,7 @@ type PutDynamicAccountsResponse struct {
 
 func (x *PutDynamicAccountsResponse) Reset() {
 	*x = PutDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5640,7 +5805,7 @@ func (x *PutDynamicAccountsResponse) String() string {
 func (*PutDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *PutDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5653,7 +5818,7 @@ func (x *PutDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*PutDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PutDynamicAccountsResponse) GetResults() []*DynamicResult {
@@ -5680,7 +5845,7 @@ type DynamicResult struct {
 
 func (x *DynamicResult) Reset() {
 	*x = DynamicResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5692,7 +5857,7 @@ func (x *DynamicResult) String() string {
 func (*DynamicResult) ProtoMessage() {}
 
 func (x *DynamicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5705,7 +5870,7 @@ func (x *DynamicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DynamicResult.ProtoReflect.Descriptor instead.
 func (*DynamicResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DynamicResult) GetName() string {
@@ -5762,7 +5927,7 @@ type ChangeDynamicAccountsRequest struct {
 
 func (x *ChangeDynamicAccountsRequest) Reset() {
 	*x = ChangeDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5774,7 +5939,7 @@ func (x *ChangeDynamicAccountsRequest) String() string {
 func (*ChangeDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *ChangeDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5787,7 +5952,7 @@ func (x *ChangeDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ChangeDynamicAccountsRequest) GetNames() []string {
@@ -5841,7 +6006,7 @@ type ChangeDynamicAccountsResponse struct {
 
 func (x *ChangeDynamicAccountsResponse) Reset() {
 	*x = ChangeDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +6018,7 @@ func (x *ChangeDynamicAccountsResponse) String() string {
 func (*ChangeDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *ChangeDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +6031,7 @@ func (x *ChangeDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ChangeDynamicAccountsResponse) GetResults() []*DynamicResult {
@@ -5888,7 +6053,7 @@ type PlanAgentUpgradeRequest struct {
 
 func (x *PlanAgentUpgradeRequest) Reset() {
 	*x = PlanAgentUpgradeRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5900,7 +6065,7 @@ func (x *PlanAgentUpgradeRequest) String() string {
 func (*PlanAgentUpgradeRequest) ProtoMessage() {}
 
 func (x *PlanAgentUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5913,7 +6078,7 @@ func (x *PlanAgentUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanAgentUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*PlanAgentUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PlanAgentUpgradeRequest) GetAccounts() []string {
@@ -5942,7 +6107,7 @@ type PlanAgentUpgradeResponse struct {
 
 func (x *PlanAgentUpgradeResponse) Reset() {
 	*x = PlanAgentUpgradeResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5954,7 +6119,7 @@ func (x *PlanAgentUpgradeResponse) String() string {
 func (*PlanAgentUpgradeResponse) ProtoMessage() {}
 
 func (x *PlanAgentUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5967,7 +6132,7 @@ func (x *PlanAgentUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanAgentUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*PlanAgentUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PlanAgentUpgradeResponse) GetVersion() string {
@@ -6000,7 +6165,7 @@ type UpgradeAgentRequest struct {
 
 func (x *UpgradeAgentRequest) Reset() {
 	*x = UpgradeAgentRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6012,7 +6177,7 @@ func (x *UpgradeAgentRequest) String() string {
 func (*UpgradeAgentRequest) ProtoMessage() {}
 
 func (x *UpgradeAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6025,7 +6190,7 @@ func (x *UpgradeAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeAgentRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeAgentRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *UpgradeAgentRequest) GetAccount() string {
@@ -6072,7 +6237,7 @@ type UpgradeAgentResponse struct {
 
 func (x *UpgradeAgentResponse) Reset() {
 	*x = UpgradeAgentResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6249,7 @@ func (x *UpgradeAgentResponse) String() string {
 func (*UpgradeAgentResponse) ProtoMessage() {}
 
 func (x *UpgradeAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6262,7 @@ func (x *UpgradeAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeAgentResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeAgentResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *UpgradeAgentResponse) GetAgent() *AgentUpgrade {
@@ -6136,7 +6301,7 @@ type AgentUpgrade struct {
 
 func (x *AgentUpgrade) Reset() {
 	*x = AgentUpgrade{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6148,7 +6313,7 @@ func (x *AgentUpgrade) String() string {
 func (*AgentUpgrade) ProtoMessage() {}
 
 func (x *AgentUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6161,7 +6326,7 @@ func (x *AgentUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentUpgrade.ProtoReflect.Descriptor instead.
 func (*AgentUpgrade) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AgentUpgrade) GetAccount() string {
@@ -6251,7 +6416,7 @@ type DisconnectAgentRequest struct {
 
 func (x *DisconnectAgentRequest) Reset() {
 	*x = DisconnectAgentRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6263,7 +6428,7 @@ func (x *DisconnectAgentRequest) String() string {
 func (*DisconnectAgentRequest) ProtoMessage() {}
 
 func (x *DisconnectAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6276,7 +6441,7 @@ func (x *DisconnectAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectAgentRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectAgentRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DisconnectAgentRequest) GetAgent() string {
@@ -6295,7 +6460,7 @@ type DisconnectAgentResponse struct {
 
 func (x *DisconnectAgentResponse) Reset() {
 	*x = DisconnectAgentResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6307,7 +6472,7 @@ func (x *DisconnectAgentResponse) String() string {
 func (*DisconnectAgentResponse) ProtoMessage() {}
 
 func (x *DisconnectAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6320,7 +6485,7 @@ func (x *DisconnectAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectAgentResponse.ProtoReflect.Descriptor instead.
 func (*DisconnectAgentResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DisconnectAgentResponse) GetSessions() uint32 {
@@ -6368,7 +6533,7 @@ type MigrationScope struct {
 
 func (x *MigrationScope) Reset() {
 	*x = MigrationScope{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6380,7 +6545,7 @@ func (x *MigrationScope) String() string {
 func (*MigrationScope) ProtoMessage() {}
 
 func (x *MigrationScope) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6393,7 +6558,7 @@ func (x *MigrationScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationScope.ProtoReflect.Descriptor instead.
 func (*MigrationScope) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *MigrationScope) GetAccounts() []string {
@@ -6498,7 +6663,7 @@ type MigrationEntry struct {
 
 func (x *MigrationEntry) Reset() {
 	*x = MigrationEntry{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6510,7 +6675,7 @@ func (x *MigrationEntry) String() string {
 func (*MigrationEntry) ProtoMessage() {}
 
 func (x *MigrationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6523,7 +6688,7 @@ func (x *MigrationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEntry.ProtoReflect.Descriptor instead.
 func (*MigrationEntry) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *MigrationEntry) GetFile() string {
@@ -6577,7 +6742,7 @@ type PlanMigrationRequest struct {
 
 func (x *PlanMigrationRequest) Reset() {
 	*x = PlanMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6589,7 +6754,7 @@ func (x *PlanMigrationRequest) String() string {
 func (*PlanMigrationRequest) ProtoMessage() {}
 
 func (x *PlanMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6602,7 +6767,7 @@ func (x *PlanMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanMigrationRequest.ProtoReflect.Descriptor instead.
 func (*PlanMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PlanMigrationRequest) GetScope() *MigrationScope {
@@ -6625,7 +6790,7 @@ type PlanMigrationResponse struct {
 
 func (x *PlanMigrationResponse) Reset() {
 	*x = PlanMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6637,7 +6802,7 @@ func (x *PlanMigrationResponse) String() string {
 func (*PlanMigrationResponse) ProtoMessage() {}
 
 func (x *PlanMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6650,7 +6815,7 @@ func (x *PlanMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanMigrationResponse.ProtoReflect.Descriptor instead.
 func (*PlanMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PlanMigrationResponse) GetSteps() []*MigrationStep {
@@ -6693,7 +6858,7 @@ type MigrationStep struct {
 
 func (x *MigrationStep) Reset() {
 	*x = MigrationStep{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6705,7 +6870,7 @@ func (x *MigrationStep) String() string {
 func (*MigrationStep) ProtoMessage() {}
 
 func (x *MigrationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6718,7 +6883,7 @@ func (x *MigrationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStep.ProtoReflect.Descriptor instead.
 func (*MigrationStep) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *MigrationStep) GetAccount() string {
@@ -6824,7 +6989,7 @@ type HandoverComparison struct {
 
 func (x *HandoverComparison) Reset() {
 	*x = HandoverComparison{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6836,7 +7001,7 @@ func (x *HandoverComparison) String() string {
 func (*HandoverComparison) ProtoMessage() {}
 
 func (x *HandoverComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6849,7 +7014,7 @@ func (x *HandoverComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverComparison.ProtoReflect.Descriptor instead.
 func (*HandoverComparison) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *HandoverComparison) GetAgent() string {
@@ -6907,7 +7072,7 @@ type HandoverDifference struct {
 
 func (x *HandoverDifference) Reset() {
 	*x = HandoverDifference{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6919,7 +7084,7 @@ func (x *HandoverDifference) String() string {
 func (*HandoverDifference) ProtoMessage() {}
 
 func (x *HandoverDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6932,7 +7097,7 @@ func (x *HandoverDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverDifference.ProtoReflect.Descriptor instead.
 func (*HandoverDifference) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *HandoverDifference) GetSubject() string {
@@ -6976,7 +7141,7 @@ type MigrationSecret struct {
 
 func (x *MigrationSecret) Reset() {
 	*x = MigrationSecret{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6988,7 +7153,7 @@ func (x *MigrationSecret) String() string {
 func (*MigrationSecret) ProtoMessage() {}
 
 func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7001,7 +7166,7 @@ func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSecret.ProtoReflect.Descriptor instead.
 func (*MigrationSecret) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *MigrationSecret) GetNamespace() string {
@@ -7034,7 +7199,7 @@ type ApplyMigrationRequest struct {
 
 func (x *ApplyMigrationRequest) Reset() {
 	*x = ApplyMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7046,7 +7211,7 @@ func (x *ApplyMigrationRequest) String() string {
 func (*ApplyMigrationRequest) ProtoMessage() {}
 
 func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7059,7 +7224,7 @@ func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationRequest.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ApplyMigrationRequest) GetScope() *MigrationScope {
@@ -7082,7 +7247,7 @@ type ApplyMigrationResponse struct {
 
 func (x *ApplyMigrationResponse) Reset() {
 	*x = ApplyMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7094,7 +7259,7 @@ func (x *ApplyMigrationResponse) String() string {
 func (*ApplyMigrationResponse) ProtoMessage() {}
 
 func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7107,7 +7272,7 @@ func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationResponse.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ApplyMigrationResponse) GetWave() uint64 {
@@ -7145,7 +7310,7 @@ type MigrationResult struct {
 
 func (x *MigrationResult) Reset() {
 	*x = MigrationResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7157,7 +7322,7 @@ func (x *MigrationResult) String() string {
 func (*MigrationResult) ProtoMessage() {}
 
 func (x *MigrationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7170,7 +7335,7 @@ func (x *MigrationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationResult.ProtoReflect.Descriptor instead.
 func (*MigrationResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MigrationResult) GetAccount() string {
@@ -7217,7 +7382,7 @@ type RollbackMigrationRequest struct {
 
 func (x *RollbackMigrationRequest) Reset() {
 	*x = RollbackMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7229,7 +7394,7 @@ func (x *RollbackMigrationRequest) String() string {
 func (*RollbackMigrationRequest) ProtoMessage() {}
 
 func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7242,7 +7407,7 @@ func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationRequest.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RollbackMigrationRequest) GetWave() uint64 {
@@ -7282,7 +7447,7 @@ type RollbackMigrationResponse struct {
 
 func (x *RollbackMigrationResponse) Reset() {
 	*x = RollbackMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7294,7 +7459,7 @@ func (x *RollbackMigrationResponse) String() string {
 func (*RollbackMigrationResponse) ProtoMessage() {}
 
 func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7307,7 +7472,7 @@ func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationResponse.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RollbackMigrationResponse) GetResults() []*MigrationResult {
@@ -7331,7 +7496,7 @@ type ListWavesRequest struct {
 
 func (x *ListWavesRequest) Reset() {
 	*x = ListWavesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7343,7 +7508,7 @@ func (x *ListWavesRequest) String() string {
 func (*ListWavesRequest) ProtoMessage() {}
 
 func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7356,7 +7521,7 @@ func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesRequest.ProtoReflect.Descriptor instead.
 func (*ListWavesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListWavesRequest) GetWaves() []uint64 {
@@ -7390,7 +7555,7 @@ type ListWavesResponse struct {
 
 func (x *ListWavesResponse) Reset() {
 	*x = ListWavesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7402,7 +7567,7 @@ func (x *ListWavesResponse) String() string {
 func (*ListWavesResponse) ProtoMessage() {}
 
 func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7415,7 +7580,7 @@ func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesResponse.ProtoReflect.Descriptor instead.
 func (*ListWavesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListWavesResponse) GetWaves() []*Wave {
@@ -7438,7 +7603,7 @@ type Wave struct {
 
 func (x *Wave) Reset() {
 	*x = Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7450,7 +7615,7 @@ func (x *Wave) String() string {
 func (*Wave) ProtoMessage() {}
 
 func (x *Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7463,7 +7628,7 @@ func (x *Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wave.ProtoReflect.Descriptor instead.
 func (*Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Wave) GetWave() uint64 {
@@ -7525,7 +7690,7 @@ type WaveAccount struct {
 
 func (x *WaveAccount) Reset() {
 	*x = WaveAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7537,7 +7702,7 @@ func (x *WaveAccount) String() string {
 func (*WaveAccount) ProtoMessage() {}
 
 func (x *WaveAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7550,7 +7715,7 @@ func (x *WaveAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAccount.ProtoReflect.Descriptor instead.
 func (*WaveAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WaveAccount) GetAccount() string {
@@ -7638,7 +7803,7 @@ type GetActivityRequest struct {
 
 func (x *GetActivityRequest) Reset() {
 	*x = GetActivityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7650,7 +7815,7 @@ func (x *GetActivityRequest) String() string {
 func (*GetActivityRequest) ProtoMessage() {}
 
 func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7663,7 +7828,7 @@ func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
 func (*GetActivityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 type GetActivityResponse struct {
@@ -7676,7 +7841,7 @@ type GetActivityResponse struct {
 
 func (x *GetActivityResponse) Reset() {
 	*x = GetActivityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7688,7 +7853,7 @@ func (x *GetActivityResponse) String() string {
 func (*GetActivityResponse) ProtoMessage() {}
 
 func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7701,7 +7866,7 @@ func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
 func (*GetActivityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *GetActivityResponse) GetMinutes() []*Minute {
@@ -7728,7 +7893,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7740,7 +7905,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7753,7 +7918,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Minute) GetBegins() *timestamppb.Timestamp {
@@ -7813,7 +7978,7 @@ type ListApplicationsRequest struct {
 
 func (x *ListApplicationsRequest) Reset() {
 	*x = ListApplicationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7825,7 +7990,7 @@ func (x *ListApplicationsRequest) String() string {
 func (*ListApplicationsRequest) ProtoMessage() {}
 
 func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7838,7 +8003,7 @@ func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ListApplicationsRequest) GetContains() string {
@@ -7880,7 +8045,7 @@ type ListApplicationsResponse struct {
 
 func (x *ListApplicationsResponse) Reset() {
 	*x = ListApplicationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +8057,7 @@ func (x *ListApplicationsResponse) String() string {
 func (*ListApplicationsResponse) ProtoMessage() {}
 
 func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +8070,7 @@ func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListApplicationsResponse) GetApplications() []*Application {
@@ -7933,7 +8098,7 @@ type Application struct {
 
 func (x *Application) Reset() {
 	*x = Application{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7945,7 +8110,7 @@ func (x *Application) String() string {
 func (*Application) ProtoMessage() {}
 
 func (x *Application) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7958,7 +8123,7 @@ func (x *Application) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Application.ProtoReflect.Descriptor instead.
 func (*Application) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Application) GetName() string {
@@ -7986,7 +8151,7 @@ type GetApplicationRequest struct {
 
 func (x *GetApplicationRequest) Reset() {
 	*x = GetApplicationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7998,7 +8163,7 @@ func (x *GetApplicationRequest) String() string {
 func (*GetApplicationRequest) ProtoMessage() {}
 
 func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8011,7 +8176,7 @@ func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *GetApplicationRequest) GetName() string {
@@ -8040,7 +8205,7 @@ type GetApplicationResponse struct {
 
 func (x *GetApplicationResponse) Reset() {
 	*x = GetApplicationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8052,7 +8217,7 @@ func (x *GetApplicationResponse) String() string {
 func (*GetApplicationResponse) ProtoMessage() {}
 
 func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8065,7 +8230,7 @@ func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *GetApplicationResponse) GetObjects() []*CachedObject {
@@ -8122,7 +8287,7 @@ type CachedObject struct {
 
 func (x *CachedObject) Reset() {
 	*x = CachedObject{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8134,7 +8299,7 @@ func (x *CachedObject) String() string {
 func (*CachedObject) ProtoMessage() {}
 
 func (x *CachedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8147,7 +8312,7 @@ func (x *CachedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedObject.ProtoReflect.Descriptor instead.
 func (*CachedObject) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *CachedObject) GetAccount() string {
@@ -8292,7 +8457,7 @@ type InventoryStatus struct {
 
 func (x *InventoryStatus) Reset() {
 	*x = InventoryStatus{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8304,7 +8469,7 @@ func (x *InventoryStatus) String() string {
 func (*InventoryStatus) ProtoMessage() {}
 
 func (x *InventoryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8317,7 +8482,7 @@ func (x *InventoryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryStatus.ProtoReflect.Descriptor instead.
 func (*InventoryStatus) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *InventoryStatus) GetComplete() bool {
@@ -8383,7 +8548,7 @@ type HealthCounts struct {
 
 func (x *HealthCounts) Reset() {
 	*x = HealthCounts{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8395,7 +8560,7 @@ func (x *HealthCounts) String() string {
 func (*HealthCounts) ProtoMessage() {}
 
 func (x *HealthCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8408,7 +8573,7 @@ func (x *HealthCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCounts.ProtoReflect.Descriptor instead.
 func (*HealthCounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *HealthCounts) GetFailed() uint32 {
@@ -8462,7 +8627,7 @@ type ListApplicationHealthRequest struct {
 
 func (x *ListApplicationHealthRequest) Reset() {
 	*x = ListApplicationHealthRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8474,7 +8639,7 @@ func (x *ListApplicationHealthRequest) String() string {
 func (*ListApplicationHealthRequest) ProtoMessage() {}
 
 func (x *ListApplicationHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8487,7 +8652,7 @@ func (x *ListApplicationHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationHealthRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationHealthRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListApplicationHealthRequest) GetContains() string {
@@ -8535,7 +8700,7 @@ type ListApplicationHealthResponse struct {
 
 func (x *ListApplicationHealthResponse) Reset() {
 	*x = ListApplicationHealthResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8547,7 +8712,7 @@ func (x *ListApplicationHealthResponse) String() string {
 func (*ListApplicationHealthResponse) ProtoMessage() {}
 
 func (x *ListApplicationHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8560,7 +8725,7 @@ func (x *ListApplicationHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationHealthResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationHealthResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListApplicationHealthResponse) GetApplications() []*ApplicationHealth {
@@ -8615,7 +8780,7 @@ type ApplicationHealth struct {
 
 func (x *ApplicationHealth) Reset() {
 	*x = ApplicationHealth{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8627,7 +8792,7 @@ func (x *ApplicationHealth) String() string {
 func (*ApplicationHealth) ProtoMessage() {}
 
 func (x *ApplicationHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8640,7 +8805,7 @@ func (x *ApplicationHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationHealth.ProtoReflect.Descriptor instead.
 func (*ApplicationHealth) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ApplicationHealth) GetName() string {
@@ -8691,7 +8856,7 @@ type GetApplicationVersionsRequest struct {
 
 func (x *GetApplicationVersionsRequest) Reset() {
 	*x = GetApplicationVersionsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8703,7 +8868,7 @@ func (x *GetApplicationVersionsRequest) String() string {
 func (*GetApplicationVersionsRequest) ProtoMessage() {}
 
 func (x *GetApplicationVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8716,7 +8881,7 @@ func (x *GetApplicationVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationVersionsRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GetApplicationVersionsRequest) GetName() string {
@@ -8756,7 +8921,7 @@ type GetApplicationVersionsResponse struct {
 
 func (x *GetApplicationVersionsResponse) Reset() {
 	*x = GetApplicationVersionsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8768,7 +8933,7 @@ func (x *GetApplicationVersionsResponse) String() string {
 func (*GetApplicationVersionsResponse) ProtoMessage() {}
 
 func (x *GetApplicationVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8781,7 +8946,7 @@ func (x *GetApplicationVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationVersionsResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *GetApplicationVersionsResponse) GetSummary() string {
@@ -8840,7 +9005,7 @@ type VersionGroup struct {
 
 func (x *VersionGroup) Reset() {
 	*x = VersionGroup{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8852,7 +9017,7 @@ func (x *VersionGroup) String() string {
 func (*VersionGroup) ProtoMessage() {}
 
 func (x *VersionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8865,7 +9030,7 @@ func (x *VersionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionGroup.ProtoReflect.Descriptor instead.
 func (*VersionGroup) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *VersionGroup) GetVersion() string {
@@ -8926,7 +9091,7 @@ type SearchResourcesRequest struct {
 
 func (x *SearchResourcesRequest) Reset() {
 	*x = SearchResourcesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8938,7 +9103,7 @@ func (x *SearchResourcesRequest) String() string {
 func (*SearchResourcesRequest) ProtoMessage() {}
 
 func (x *SearchResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8951,7 +9116,7 @@ func (x *SearchResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResourcesRequest.ProtoReflect.Descriptor instead.
 func (*SearchResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SearchResourcesRequest) GetQuery() string {
@@ -9002,7 +9167,7 @@ type SearchResourcesResponse struct {
 
 func (x *SearchResourcesResponse) Reset() {
 	*x = SearchResourcesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9014,7 +9179,7 @@ func (x *SearchResourcesResponse) String() string {
 func (*SearchResourcesResponse) ProtoMessage() {}
 
 func (x *SearchResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9027,7 +9192,7 @@ func (x *SearchResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResourcesResponse.ProtoReflect.Descriptor instead.
 func (*SearchResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *SearchResourcesResponse) GetWorkloads() []*CachedObject {
@@ -9106,7 +9271,7 @@ type SearchMatch struct {
 
 func (x *SearchMatch) Reset() {
 	*x = SearchMatch{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9118,7 +9283,7 @@ func (x *SearchMatch) String() string {
 func (*SearchMatch) ProtoMessage() {}
 
 func (x *SearchMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9131,7 +9296,7 @@ func (x *SearchMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchMatch.ProtoReflect.Descriptor instead.
 func (*SearchMatch) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *SearchMatch) GetName() string {
@@ -9175,7 +9340,7 @@ type GetResourceRequest struct {
 
 func (x *GetResourceRequest) Reset() {
 	*x = GetResourceRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9187,7 +9352,7 @@ func (x *GetResourceRequest) String() string {
 func (*GetResourceRequest) ProtoMessage() {}
 
 func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9200,7 +9365,7 @@ func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceRequest.ProtoReflect.Descriptor instead.
 func (*GetResourceRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *GetResourceRequest) GetAccount() string {
@@ -9248,7 +9413,7 @@ type GetResourceResponse struct {
 
 func (x *GetResourceResponse) Reset() {
 	*x = GetResourceResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9260,7 +9425,7 @@ func (x *GetResourceResponse) String() string {
 func (*GetResourceResponse) ProtoMessage() {}
 
 func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9273,7 +9438,7 @@ func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceResponse.ProtoReflect.Descriptor instead.
 func (*GetResourceResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *GetResourceResponse) GetResource() *CachedObject {
@@ -9344,7 +9509,7 @@ type ResourceContainer struct {
 
 func (x *ResourceContainer) Reset() {
 	*x = ResourceContainer{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9356,7 +9521,7 @@ func (x *ResourceContainer) String() string {
 func (*ResourceContainer) ProtoMessage() {}
 
 func (x *ResourceContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9369,7 +9534,7 @@ func (x *ResourceContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceContainer.ProtoReflect.Descriptor instead.
 func (*ResourceContainer) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ResourceContainer) GetName() string {
@@ -9441,7 +9606,7 @@ type ResourceCondition struct {
 
 func (x *ResourceCondition) Reset() {
 	*x = ResourceCondition{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9453,7 +9618,7 @@ func (x *ResourceCondition) String() string {
 func (*ResourceCondition) ProtoMessage() {}
 
 func (x *ResourceCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9466,7 +9631,7 @@ func (x *ResourceCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceCondition.ProtoReflect.Descriptor instead.
 func (*ResourceCondition) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ResourceCondition) GetType() string {
@@ -9512,7 +9677,7 @@ type ListFreezesRequest struct {
 
 func (x *ListFreezesRequest) Reset() {
 	*x = ListFreezesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9524,7 +9689,7 @@ func (x *ListFreezesRequest) String() string {
 func (*ListFreezesRequest) ProtoMessage() {}
 
 func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9537,7 +9702,7 @@ func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesRequest.ProtoReflect.Descriptor instead.
 func (*ListFreezesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
 }
 
 type ListFreezesResponse struct {
@@ -9550,7 +9715,7 @@ type ListFreezesResponse struct {
 
 func (x *ListFreezesResponse) Reset() {
 	*x = ListFreezesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9562,7 +9727,7 @@ func (x *ListFreezesResponse) String() string {
 func (*ListFreezesResponse) ProtoMessage() {}
 
 func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9575,7 +9740,7 @@ func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesResponse.ProtoReflect.Descriptor instead.
 func (*ListFreezesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListFreezesResponse) GetFreezes() []*Freeze {
@@ -9604,7 +9769,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9616,7 +9781,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9629,7 +9794,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Freeze) GetPattern() string {
@@ -9688,7 +9853,7 @@ type FreezeAccountsRequest struct {
 
 func (x *FreezeAccountsRequest) Reset() {
 	*x = FreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9700,7 +9865,7 @@ func (x *FreezeAccountsRequest) String() string {
 func (*FreezeAccountsRequest) ProtoMessage() {}
 
 func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9713,7 +9878,7 @@ func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *FreezeAccountsRequest) GetPatterns() []string {
@@ -9745,7 +9910,7 @@ type FreezeAccountsResponse struct {
 
 func (x *FreezeAccountsResponse) Reset() {
 	*x = FreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9757,7 +9922,7 @@ func (x *FreezeAccountsResponse) String() string {
 func (*FreezeAccountsResponse) ProtoMessage() {}
 
 func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9770,7 +9935,7 @@ func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{135}
 }
 
 type UnfreezeAccountsRequest struct {
@@ -9783,7 +9948,7 @@ type UnfreezeAccountsRequest struct {
 
 func (x *UnfreezeAccountsRequest) Reset() {
 	*x = UnfreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9795,7 +9960,7 @@ func (x *UnfreezeAccountsRequest) String() string {
 func (*UnfreezeAccountsRequest) ProtoMessage() {}
 
 func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9808,7 +9973,7 @@ func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *UnfreezeAccountsRequest) GetPatterns() []string {
@@ -9826,7 +9991,7 @@ type UnfreezeAccountsResponse struct {
 
 func (x *UnfreezeAccountsResponse) Reset() {
 	*x = UnfreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9838,7 +10003,7 @@ func (x *UnfreezeAccountsResponse) String() string {
 func (*UnfreezeAccountsResponse) ProtoMessage() {}
 
 func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9851,7 +10016,7 @@ func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{135}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{137}
 }
 
 type ListReceiptsRequest struct {
@@ -9872,7 +10037,7 @@ type ListReceiptsRequest struct {
 
 func (x *ListReceiptsRequest) Reset() {
 	*x = ListReceiptsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9884,7 +10049,7 @@ func (x *ListReceiptsRequest) String() string {
 func (*ListReceiptsRequest) ProtoMessage() {}
 
 func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9897,7 +10062,7 @@ func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsRequest.ProtoReflect.Descriptor instead.
 func (*ListReceiptsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{136}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListReceiptsRequest) GetSinceSeconds() uint64 {
@@ -9957,7 +10122,7 @@ type ListReceiptsResponse struct {
 
 func (x *ListReceiptsResponse) Reset() {
 	*x = ListReceiptsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9969,7 +10134,7 @@ func (x *ListReceiptsResponse) String() string {
 func (*ListReceiptsResponse) ProtoMessage() {}
 
 func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9982,7 +10147,7 @@ func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsResponse.ProtoReflect.Descriptor instead.
 func (*ListReceiptsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{137}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListReceiptsResponse) GetReceipts() []string {
@@ -10014,7 +10179,7 @@ type GetReceiptKeyRequest struct {
 
 func (x *GetReceiptKeyRequest) Reset() {
 	*x = GetReceiptKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10026,7 +10191,7 @@ func (x *GetReceiptKeyRequest) String() string {
 func (*GetReceiptKeyRequest) ProtoMessage() {}
 
 func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10039,7 +10204,7 @@ func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140}
 }
 
 type GetReceiptKeyResponse struct {
@@ -10052,7 +10217,7 @@ type GetReceiptKeyResponse struct {
 
 func (x *GetReceiptKeyResponse) Reset() {
 	*x = GetReceiptKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10064,7 +10229,7 @@ func (x *GetReceiptKeyResponse) String() string {
 func (*GetReceiptKeyResponse) ProtoMessage() {}
 
 func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10077,7 +10242,7 @@ func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{139}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *GetReceiptKeyResponse) GetPublicKey() string {
@@ -10095,7 +10260,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10107,7 +10272,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10120,7 +10285,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142}
 }
 
 type ListGroupsResponse struct {
@@ -10134,7 +10299,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10146,7 +10311,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10159,7 +10324,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*Group {
@@ -10186,7 +10351,7 @@ type ListGroupProblemsRequest struct {
 
 func (x *ListGroupProblemsRequest) Reset() {
 	*x = ListGroupProblemsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10198,7 +10363,7 @@ func (x *ListGroupProblemsRequest) String() string {
 func (*ListGroupProblemsRequest) ProtoMessage() {}
 
 func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10211,7 +10376,7 @@ func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListGroupProblemsRequest) GetAccount() string {
@@ -10239,7 +10404,7 @@ type ListGroupProblemsResponse struct {
 
 func (x *ListGroupProblemsResponse) Reset() {
 	*x = ListGroupProblemsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10251,7 +10416,7 @@ func (x *ListGroupProblemsResponse) String() string {
 func (*ListGroupProblemsResponse) ProtoMessage() {}
 
 func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10264,7 +10429,7 @@ func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{143}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListGroupProblemsResponse) GetCircuitBreaker() string {
@@ -10321,7 +10486,7 @@ type BehindMembers struct {
 
 func (x *BehindMembers) Reset() {
 	*x = BehindMembers{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10333,7 +10498,7 @@ func (x *BehindMembers) String() string {
 func (*BehindMembers) ProtoMessage() {}
 
 func (x *BehindMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10346,7 +10511,7 @@ func (x *BehindMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BehindMembers.ProtoReflect.Descriptor instead.
 func (*BehindMembers) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *BehindMembers) GetGroup() string {
@@ -10403,7 +10568,7 @@ type GroupProblem struct {
 
 func (x *GroupProblem) Reset() {
 	*x = GroupProblem{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10415,7 +10580,7 @@ func (x *GroupProblem) String() string {
 func (*GroupProblem) ProtoMessage() {}
 
 func (x *GroupProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10428,7 +10593,7 @@ func (x *GroupProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupProblem.ProtoReflect.Descriptor instead.
 func (*GroupProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *GroupProblem) GetGroup() string {
@@ -10481,7 +10646,7 @@ type RolloutProblem struct {
 
 func (x *RolloutProblem) Reset() {
 	*x = RolloutProblem{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10493,7 +10658,7 @@ func (x *RolloutProblem) String() string {
 func (*RolloutProblem) ProtoMessage() {}
 
 func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10506,7 +10671,7 @@ func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutProblem.ProtoReflect.Descriptor instead.
 func (*RolloutProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *RolloutProblem) GetId() string {
@@ -10623,7 +10788,7 @@ type ListGroupValuesRequest struct {
 
 func (x *ListGroupValuesRequest) Reset() {
 	*x = ListGroupValuesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10635,7 +10800,7 @@ func (x *ListGroupValuesRequest) String() string {
 func (*ListGroupValuesRequest) ProtoMessage() {}
 
 func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10648,7 +10813,7 @@ func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{147}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListGroupValuesRequest) GetGroup() string {
@@ -10672,7 +10837,7 @@ type ListGroupValuesResponse struct {
 
 func (x *ListGroupValuesResponse) Reset() {
 	*x = ListGroupValuesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10684,7 +10849,7 @@ func (x *ListGroupValuesResponse) String() string {
 func (*ListGroupValuesResponse) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10697,7 +10862,7 @@ func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListGroupValuesResponse) GetSubstitute() bool {
@@ -10738,7 +10903,7 @@ type SetGroupRequest struct {
 
 func (x *SetGroupRequest) Reset() {
 	*x = SetGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10750,7 +10915,7 @@ func (x *SetGroupRequest) String() string {
 func (*SetGroupRequest) ProtoMessage() {}
 
 func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10763,7 +10928,7 @@ func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{149}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SetGroupRequest) GetDefinition() string {
@@ -10797,7 +10962,7 @@ type PreviewGroupRequest struct {
 
 func (x *PreviewGroupRequest) Reset() {
 	*x = PreviewGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10809,7 +10974,7 @@ func (x *PreviewGroupRequest) String() string {
 func (*PreviewGroupRequest) ProtoMessage() {}
 
 func (x *PreviewGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10822,7 +10987,7 @@ func (x *PreviewGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewGroupRequest.ProtoReflect.Descriptor instead.
 func (*PreviewGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *PreviewGroupRequest) GetChange() *SetGroupRequest {
@@ -10849,7 +11014,7 @@ type PreviewGroupResponse struct {
 
 func (x *PreviewGroupResponse) Reset() {
 	*x = PreviewGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10861,7 +11026,7 @@ func (x *PreviewGroupResponse) String() string {
 func (*PreviewGroupResponse) ProtoMessage() {}
 
 func (x *PreviewGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10874,7 +11039,7 @@ func (x *PreviewGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewGroupResponse.ProtoReflect.Descriptor instead.
 func (*PreviewGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *PreviewGroupResponse) GetGroup() *Group {
@@ -10921,7 +11086,7 @@ type GetGroupDefinitionRequest struct {
 
 func (x *GetGroupDefinitionRequest) Reset() {
 	*x = GetGroupDefinitionRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10933,7 +11098,7 @@ func (x *GetGroupDefinitionRequest) String() string {
 func (*GetGroupDefinitionRequest) ProtoMessage() {}
 
 func (x *GetGroupDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10946,7 +11111,7 @@ func (x *GetGroupDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *GetGroupDefinitionRequest) GetName() string {
@@ -10973,7 +11138,7 @@ type GetGroupDefinitionResponse struct {
 
 func (x *GetGroupDefinitionResponse) Reset() {
 	*x = GetGroupDefinitionResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10985,7 +11150,7 @@ func (x *GetGroupDefinitionResponse) String() string {
 func (*GetGroupDefinitionResponse) ProtoMessage() {}
 
 func (x *GetGroupDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10998,7 +11163,7 @@ func (x *GetGroupDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *GetGroupDefinitionResponse) GetDefinition() string {
@@ -11048,7 +11213,7 @@ type SetGroupResponse struct {
 
 func (x *SetGroupResponse) Reset() {
 	*x = SetGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11060,7 +11225,7 @@ func (x *SetGroupResponse) String() string {
 func (*SetGroupResponse) ProtoMessage() {}
 
 func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11073,7 +11238,7 @@ func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SetGroupResponse) GetWaveProblem() string {
@@ -11099,7 +11264,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11111,7 +11276,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11124,7 +11289,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *DeleteGroupRequest) GetName() string {
@@ -11142,7 +11307,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11154,7 +11319,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11167,7 +11332,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158}
 }
 
 type SyncGroupRequest struct {
@@ -11188,7 +11353,7 @@ type SyncGroupRequest struct {
 
 func (x *SyncGroupRequest) Reset() {
 	*x = SyncGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11200,7 +11365,7 @@ func (x *SyncGroupRequest) String() string {
 func (*SyncGroupRequest) ProtoMessage() {}
 
 func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11213,7 +11378,7 @@ func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupRequest.ProtoReflect.Descriptor instead.
 func (*SyncGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *SyncGroupRequest) GetGroup() string {
@@ -11275,7 +11440,7 @@ type SyncGroupResponse struct {
 
 func (x *SyncGroupResponse) Reset() {
 	*x = SyncGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11287,7 +11452,7 @@ func (x *SyncGroupResponse) String() string {
 func (*SyncGroupResponse) ProtoMessage() {}
 
 func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11300,7 +11465,7 @@ func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SyncGroupResponse) GetObjects() uint32 {
@@ -11378,7 +11543,7 @@ type ListRolloutsRequest struct {
 
 func (x *ListRolloutsRequest) Reset() {
 	*x = ListRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11390,7 +11555,7 @@ func (x *ListRolloutsRequest) String() string {
 func (*ListRolloutsRequest) ProtoMessage() {}
 
 func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11403,7 +11568,7 @@ func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*ListRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{159}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ListRolloutsRequest) GetGroup() string {
@@ -11459,7 +11624,7 @@ type ListRolloutsResponse struct {
 
 func (x *ListRolloutsResponse) Reset() {
 	*x = ListRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11471,7 +11636,7 @@ func (x *ListRolloutsResponse) String() string {
 func (*ListRolloutsResponse) ProtoMessage() {}
 
 func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11484,7 +11649,7 @@ func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*ListRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListRolloutsResponse) GetRollouts() []*Rollout {
@@ -11554,7 +11719,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11566,7 +11731,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11579,7 +11744,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Rollout) GetId() string {
@@ -11746,7 +11911,7 @@ type Diff struct {
 
 func (x *Diff) Reset() {
 	*x = Diff{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11758,7 +11923,7 @@ func (x *Diff) String() string {
 func (*Diff) ProtoMessage() {}
 
 func (x *Diff) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11771,7 +11936,7 @@ func (x *Diff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff.ProtoReflect.Descriptor instead.
 func (*Diff) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Diff) GetAccountCount() uint32 {
@@ -11837,7 +12002,7 @@ type DiffManifestsRequest struct {
 
 func (x *DiffManifestsRequest) Reset() {
 	*x = DiffManifestsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11849,7 +12014,7 @@ func (x *DiffManifestsRequest) String() string {
 func (*DiffManifestsRequest) ProtoMessage() {}
 
 func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11862,7 +12027,7 @@ func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsRequest.ProtoReflect.Descriptor instead.
 func (*DiffManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *DiffManifestsRequest) GetAccount() string {
@@ -11895,7 +12060,7 @@ type DiffManifestsResponse struct {
 
 func (x *DiffManifestsResponse) Reset() {
 	*x = DiffManifestsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11907,7 +12072,7 @@ func (x *DiffManifestsResponse) String() string {
 func (*DiffManifestsResponse) ProtoMessage() {}
 
 func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11920,7 +12085,7 @@ func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsResponse.ProtoReflect.Descriptor instead.
 func (*DiffManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *DiffManifestsResponse) GetDiff() *Diff {
@@ -11941,7 +12106,7 @@ type GetGroupDriftRequest struct {
 
 func (x *GetGroupDriftRequest) Reset() {
 	*x = GetGroupDriftRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11953,7 +12118,7 @@ func (x *GetGroupDriftRequest) String() string {
 func (*GetGroupDriftRequest) ProtoMessage() {}
 
 func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11966,7 +12131,7 @@ func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{165}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *GetGroupDriftRequest) GetGroup() string {
@@ -11992,7 +12157,7 @@ type GetGroupDriftResponse struct {
 
 func (x *GetGroupDriftResponse) Reset() {
 	*x = GetGroupDriftResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12004,7 +12169,7 @@ func (x *GetGroupDriftResponse) String() string {
 func (*GetGroupDriftResponse) ProtoMessage() {}
 
 func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12017,7 +12182,7 @@ func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{166}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *GetGroupDriftResponse) GetDiff() *Diff {
@@ -12038,7 +12203,7 @@ type AbortRolloutsRequest struct {
 
 func (x *AbortRolloutsRequest) Reset() {
 	*x = AbortRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12050,7 +12215,7 @@ func (x *AbortRolloutsRequest) String() string {
 func (*AbortRolloutsRequest) ProtoMessage() {}
 
 func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12063,7 +12228,7 @@ func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{167}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AbortRolloutsRequest) GetGroup() string {
@@ -12096,7 +12261,7 @@ type AbortRolloutsResponse struct {
 
 func (x *AbortRolloutsResponse) Reset() {
 	*x = AbortRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12108,7 +12273,7 @@ func (x *AbortRolloutsResponse) String() string {
 func (*AbortRolloutsResponse) ProtoMessage() {}
 
 func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12121,7 +12286,7 @@ func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{168}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *AbortRolloutsResponse) GetIds() []string {
@@ -12156,7 +12321,7 @@ type RollBackRolloutRequest struct {
 
 func (x *RollBackRolloutRequest) Reset() {
 	*x = RollBackRolloutRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12168,7 +12333,7 @@ func (x *RollBackRolloutRequest) String() string {
 func (*RollBackRolloutRequest) ProtoMessage() {}
 
 func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12181,7 +12346,7 @@ func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{169}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RollBackRolloutRequest) GetGroup() string {
@@ -12229,7 +12394,7 @@ type RollBackRolloutResponse struct {
 
 func (x *RollBackRolloutResponse) Reset() {
 	*x = RollBackRolloutResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12241,7 +12406,7 @@ func (x *RollBackRolloutResponse) String() string {
 func (*RollBackRolloutResponse) ProtoMessage() {}
 
 func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12254,7 +12419,7 @@ func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutResponse.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{170}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RollBackRolloutResponse) GetRollout() *Rollout {
@@ -12288,7 +12453,7 @@ type Rollback struct {
 
 func (x *Rollback) Reset() {
 	*x = Rollback{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12300,7 +12465,7 @@ func (x *Rollback) String() string {
 func (*Rollback) ProtoMessage() {}
 
 func (x *Rollback) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12313,7 +12478,7 @@ func (x *Rollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback.ProtoReflect.Descriptor instead.
 func (*Rollback) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{171}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Rollback) GetState() string {
@@ -12366,7 +12531,7 @@ type ReleaseGroupsRequest struct {
 
 func (x *ReleaseGroupsRequest) Reset() {
 	*x = ReleaseGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12378,7 +12543,7 @@ func (x *ReleaseGroupsRequest) String() string {
 func (*ReleaseGroupsRequest) ProtoMessage() {}
 
 func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12391,7 +12556,7 @@ func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{172}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{174}
 }
 
 type ReleaseGroupsResponse struct {
@@ -12402,7 +12567,7 @@ type ReleaseGroupsResponse struct {
 
 func (x *ReleaseGroupsResponse) Reset() {
 	*x = ReleaseGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12414,7 +12579,7 @@ func (x *ReleaseGroupsResponse) String() string {
 func (*ReleaseGroupsResponse) ProtoMessage() {}
 
 func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12427,7 +12592,7 @@ func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{173}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{175}
 }
 
 type Group struct {
@@ -12464,7 +12629,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12476,7 +12641,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12489,7 +12654,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{174}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *Group) GetName() string {
@@ -12604,7 +12769,7 @@ type RotationProgress_Client struct {
 
 func (x *RotationProgress_Client) Reset() {
 	*x = RotationProgress_Client{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12616,7 +12781,7 @@ func (x *RotationProgress_Client) String() string {
 func (*RotationProgress_Client) ProtoMessage() {}
 
 func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12629,7 +12794,7 @@ func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationProgress_Client.ProtoReflect.Descriptor instead.
 func (*RotationProgress_Client) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63, 0}
 }
 
 func (x *RotationProgress_Client) GetName() string {
@@ -12677,7 +12842,7 @@ type ListGroupValuesResponse_Value struct {
 
 func (x *ListGroupValuesResponse_Value) Reset() {
 	*x = ListGroupValuesResponse_Value{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[183]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12689,7 +12854,7 @@ func (x *ListGroupValuesResponse_Value) String() string {
 func (*ListGroupValuesResponse_Value) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[183]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12702,7 +12867,7 @@ func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse_Value.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse_Value) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150, 0}
 }
 
 func (x *ListGroupValuesResponse_Value) GetName() string {
@@ -12752,7 +12917,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12764,7 +12929,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12777,7 +12942,7 @@ func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Account.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160, 2}
 }
 
 func (x *SyncGroupResponse_Account) GetName() string {
@@ -12814,7 +12979,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12826,7 +12991,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12839,7 +13004,7 @@ func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Lacking.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Lacking) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158, 3}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160, 3}
 }
 
 func (x *SyncGroupResponse_Lacking) GetObject() string {
@@ -12899,7 +13064,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12911,7 +13076,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12924,7 +13089,7 @@ func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Wave.ProtoReflect.Descriptor instead.
 func (*Rollout_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163, 0}
 }
 
 func (x *Rollout_Wave) GetMembers() []*Rollout_Member {
@@ -12977,7 +13142,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[189]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12989,7 +13154,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[189]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13002,7 +13167,7 @@ func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Member.ProtoReflect.Descriptor instead.
 func (*Rollout_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163, 1}
 }
 
 func (x *Rollout_Member) GetAccount() string {
@@ -13068,7 +13233,7 @@ type Diff_Resource struct {
 
 func (x *Diff_Resource) Reset() {
 	*x = Diff_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[190]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13080,7 +13245,7 @@ func (x *Diff_Resource) String() string {
 func (*Diff_Resource) ProtoMessage() {}
 
 func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[190]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13093,7 +13258,7 @@ func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Resource.ProtoReflect.Descriptor instead.
 func (*Diff_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164, 0}
 }
 
 func (x *Diff_Resource) GetKind() string {
@@ -13147,7 +13312,7 @@ type Diff_Variant struct {
 
 func (x *Diff_Variant) Reset() {
 	*x = Diff_Variant{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[191]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13159,7 +13324,7 @@ func (x *Diff_Variant) String() string {
 func (*Diff_Variant) ProtoMessage() {}
 
 func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[191]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13172,7 +13337,7 @@ func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Variant.ProtoReflect.Descriptor instead.
 func (*Diff_Variant) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164, 1}
 }
 
 func (x *Diff_Variant) GetAction() string {
@@ -13255,7 +13420,7 @@ type Diff_Change struct {
 
 func (x *Diff_Change) Reset() {
 	*x = Diff_Change{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[192]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13267,7 +13432,7 @@ func (x *Diff_Change) String() string {
 func (*Diff_Change) ProtoMessage() {}
 
 func (x *Diff_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[192]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13280,7 +13445,7 @@ func (x *Diff_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Change.ProtoReflect.Descriptor instead.
 func (*Diff_Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164, 2}
 }
 
 func (x *Diff_Change) GetPath() string {
@@ -13357,7 +13522,7 @@ type Rollback_Member struct {
 
 func (x *Rollback_Member) Reset() {
 	*x = Rollback_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[194]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13369,7 +13534,7 @@ func (x *Rollback_Member) String() string {
 func (*Rollback_Member) ProtoMessage() {}
 
 func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[194]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13382,7 +13547,7 @@ func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Member.ProtoReflect.Descriptor instead.
 func (*Rollback_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{171, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{173, 0}
 }
 
 func (x *Rollback_Member) GetAccount() string {
@@ -13445,7 +13610,7 @@ type Rollback_Resource struct {
 
 func (x *Rollback_Resource) Reset() {
 	*x = Rollback_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[195]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13457,7 +13622,7 @@ func (x *Rollback_Resource) String() string {
 func (*Rollback_Resource) ProtoMessage() {}
 
 func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[195]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13470,7 +13635,7 @@ func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Resource.ProtoReflect.Descriptor instead.
 func (*Rollback_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{171, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{173, 1}
 }
 
 func (x *Rollback_Resource) GetKind() string {
@@ -13546,7 +13711,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[196]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13558,7 +13723,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[196]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13571,7 +13736,7 @@ func (x *Group_Last) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Last.ProtoReflect.Descriptor instead.
 func (*Group_Last) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{174, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{176, 0}
 }
 
 func (x *Group_Last) GetVerb() string {
@@ -13664,7 +13829,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[197]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13676,7 +13841,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[197]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13689,7 +13854,7 @@ func (x *Group_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Wave.ProtoReflect.Descriptor instead.
 func (*Group_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{174, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{176, 1}
 }
 
 func (x *Group_Wave) GetAccounts() []string {
@@ -13723,7 +13888,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"reasonCode\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\"\x12\n" +
-	"\x10GetStatusRequest\"\xec\x06\n" +
+	"\x10GetStatusRequest\"\xb2\a\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x124\n" +
@@ -13752,8 +13917,18 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\rpoll_problems\x18\x13 \x03(\tR\fpollProblems\x12#\n" +
 	"\rproblem_codes\x18\x14 \x03(\tR\fproblemCodes\x126\n" +
 	"\bfindings\x18\x15 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bfindings\x12&\n" +
-	"\ffiat_enabled\x18\x16 \x01(\bH\x00R\vfiatEnabled\x88\x01\x01B\x0f\n" +
-	"\r_fiat_enabled\"\x88\x01\n" +
+	"\ffiat_enabled\x18\x16 \x01(\bH\x00R\vfiatEnabled\x88\x01\x01\x12D\n" +
+	"\rmove_progress\x18\x17 \x01(\v2\x1f.fairlead.admin.v1.MoveProgressR\fmoveProgressB\x0f\n" +
+	"\r_fiat_enabled\"|\n" +
+	"\fMoveProgress\x12\x14\n" +
+	"\x05moved\x18\x01 \x01(\rR\x05moved\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\rR\x05total\x12@\n" +
+	"\tremaining\x18\x03 \x03(\v2\".fairlead.admin.v1.UnmovedAccountsR\tremaining\"s\n" +
+	"\x0fUnmovedAccounts\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1a\n" +
+	"\baccounts\x18\x03 \x03(\tR\baccounts\x12\x18\n" +
+	"\acommand\x18\x04 \x01(\tR\acommand\"\x88\x01\n" +
 	"\x06Bridge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -13801,7 +13976,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bfindings\x18\x01 \x01(\bR\bfindings\x12\x19\n" +
 	"\bkinds_of\x18\x02 \x03(\tR\akindsOf\"N\n" +
 	"\x14ListAccountsResponse\x126\n" +
-	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\x89\a\n" +
+	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xb0\a\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -13828,7 +14003,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\apolling\x18\x13 \x01(\bR\apolling\x12!\n" +
 	"\fproblem_code\x18\x14 \x01(\tR\vproblemCode\x12!\n" +
 	"\fcache_fields\x18\x15 \x01(\tR\vcacheFields\x12\x16\n" +
-	"\x06paused\x18\x16 \x01(\bR\x06paused\x1a9\n" +
+	"\x06paused\x18\x16 \x01(\bR\x06paused\x12%\n" +
+	"\x0edetailed_state\x18\x17 \x01(\tR\rdetailedState\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x01\n" +
@@ -14919,488 +15095,492 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 199)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 201)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(RotationProgress_State)(0),            // 0: fairlead.admin.v1.RotationProgress.State
 	(*ErrorDetail)(nil),                    // 1: fairlead.admin.v1.ErrorDetail
 	(*GetStatusRequest)(nil),               // 2: fairlead.admin.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),              // 3: fairlead.admin.v1.GetStatusResponse
-	(*Bridge)(nil),                         // 4: fairlead.admin.v1.Bridge
-	(*Session)(nil),                        // 5: fairlead.admin.v1.Session
-	(*ListAgentsRequest)(nil),              // 6: fairlead.admin.v1.ListAgentsRequest
-	(*ListAgentsResponse)(nil),             // 7: fairlead.admin.v1.ListAgentsResponse
-	(*Agent)(nil),                          // 8: fairlead.admin.v1.Agent
-	(*ListAccountsRequest)(nil),            // 9: fairlead.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),           // 10: fairlead.admin.v1.ListAccountsResponse
-	(*Account)(nil),                        // 11: fairlead.admin.v1.Account
-	(*ListFailure)(nil),                    // 12: fairlead.admin.v1.ListFailure
-	(*GetAccountRequest)(nil),              // 13: fairlead.admin.v1.GetAccountRequest
-	(*GetAccountResponse)(nil),             // 14: fairlead.admin.v1.GetAccountResponse
-	(*Finding)(nil),                        // 15: fairlead.admin.v1.Finding
-	(*DiagnoseRequest)(nil),                // 16: fairlead.admin.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),               // 17: fairlead.admin.v1.DiagnoseResponse
-	(*DatabaseLocation)(nil),               // 18: fairlead.admin.v1.DatabaseLocation
-	(*GetSupportRequest)(nil),              // 19: fairlead.admin.v1.GetSupportRequest
-	(*GetSupportResponse)(nil),             // 20: fairlead.admin.v1.GetSupportResponse
-	(*SupportFile)(nil),                    // 21: fairlead.admin.v1.SupportFile
-	(*SetLogLevelRequest)(nil),             // 22: fairlead.admin.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),            // 23: fairlead.admin.v1.SetLogLevelResponse
-	(*PauseAccountRequest)(nil),            // 24: fairlead.admin.v1.PauseAccountRequest
-	(*PauseAccountResponse)(nil),           // 25: fairlead.admin.v1.PauseAccountResponse
-	(*AcknowledgeAccountRequest)(nil),      // 26: fairlead.admin.v1.AcknowledgeAccountRequest
-	(*AcknowledgeAccountResponse)(nil),     // 27: fairlead.admin.v1.AcknowledgeAccountResponse
-	(*RemoveAccountRequest)(nil),           // 28: fairlead.admin.v1.RemoveAccountRequest
-	(*RemoveAccountResponse)(nil),          // 29: fairlead.admin.v1.RemoveAccountResponse
-	(*PreviewAccountRemovalRequest)(nil),   // 30: fairlead.admin.v1.PreviewAccountRemovalRequest
-	(*PreviewAccountRemovalResponse)(nil),  // 31: fairlead.admin.v1.PreviewAccountRemovalResponse
-	(*RemovalImpact)(nil),                  // 32: fairlead.admin.v1.RemovalImpact
-	(*RemovalEffect)(nil),                  // 33: fairlead.admin.v1.RemovalEffect
-	(*ReleaseAccountRequest)(nil),          // 34: fairlead.admin.v1.ReleaseAccountRequest
-	(*ReleaseAccountResponse)(nil),         // 35: fairlead.admin.v1.ReleaseAccountResponse
-	(*ResumeAccountRequest)(nil),           // 36: fairlead.admin.v1.ResumeAccountRequest
-	(*ResumeAccountResponse)(nil),          // 37: fairlead.admin.v1.ResumeAccountResponse
-	(*AllowClusterMoveRequest)(nil),        // 38: fairlead.admin.v1.AllowClusterMoveRequest
-	(*AllowClusterMoveResponse)(nil),       // 39: fairlead.admin.v1.AllowClusterMoveResponse
-	(*AllowReplacementRequest)(nil),        // 40: fairlead.admin.v1.AllowReplacementRequest
-	(*AllowReplacementResponse)(nil),       // 41: fairlead.admin.v1.AllowReplacementResponse
-	(*AccountPermissions)(nil),             // 42: fairlead.admin.v1.AccountPermissions
-	(*ResyncAccountRequest)(nil),           // 43: fairlead.admin.v1.ResyncAccountRequest
-	(*ResyncAccountResponse)(nil),          // 44: fairlead.admin.v1.ResyncAccountResponse
-	(*ResyncedGroup)(nil),                  // 45: fairlead.admin.v1.ResyncedGroup
-	(*CreateTokenRequest)(nil),             // 46: fairlead.admin.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),            // 47: fairlead.admin.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),              // 48: fairlead.admin.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),             // 49: fairlead.admin.v1.ListTokensResponse
-	(*Token)(nil),                          // 50: fairlead.admin.v1.Token
-	(*RevokeTokenRequest)(nil),             // 51: fairlead.admin.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),            // 52: fairlead.admin.v1.RevokeTokenResponse
-	(*ExecuteRequest)(nil),                 // 53: fairlead.admin.v1.ExecuteRequest
-	(*ExecuteResponse)(nil),                // 54: fairlead.admin.v1.ExecuteResponse
-	(*ListAuditRequest)(nil),               // 55: fairlead.admin.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),              // 56: fairlead.admin.v1.ListAuditResponse
-	(*AuditEntry)(nil),                     // 57: fairlead.admin.v1.AuditEntry
-	(*RotateKeyRequest)(nil),               // 58: fairlead.admin.v1.RotateKeyRequest
-	(*RotateKeyResponse)(nil),              // 59: fairlead.admin.v1.RotateKeyResponse
-	(*ReplaceAuthorityRequest)(nil),        // 60: fairlead.admin.v1.ReplaceAuthorityRequest
-	(*ReplaceAuthorityResponse)(nil),       // 61: fairlead.admin.v1.ReplaceAuthorityResponse
-	(*RotationProgress)(nil),               // 62: fairlead.admin.v1.RotationProgress
-	(*ListOperationsRequest)(nil),          // 63: fairlead.admin.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),         // 64: fairlead.admin.v1.ListOperationsResponse
-	(*Operation)(nil),                      // 65: fairlead.admin.v1.Operation
-	(*ListOperationsModesRequest)(nil),     // 66: fairlead.admin.v1.ListOperationsModesRequest
-	(*ListOperationsModesResponse)(nil),    // 67: fairlead.admin.v1.ListOperationsModesResponse
-	(*OperationsMode)(nil),                 // 68: fairlead.admin.v1.OperationsMode
-	(*SetOperationsModeRequest)(nil),       // 69: fairlead.admin.v1.SetOperationsModeRequest
-	(*SetOperationsModeResponse)(nil),      // 70: fairlead.admin.v1.SetOperationsModeResponse
-	(*IssuePluginCertificateRequest)(nil),  // 71: fairlead.admin.v1.IssuePluginCertificateRequest
-	(*IssuePluginCertificateResponse)(nil), // 72: fairlead.admin.v1.IssuePluginCertificateResponse
-	(*ListDynamicAccountsRequest)(nil),     // 73: fairlead.admin.v1.ListDynamicAccountsRequest
-	(*ListDynamicAccountsResponse)(nil),    // 74: fairlead.admin.v1.ListDynamicAccountsResponse
-	(*FoundAccounts)(nil),                  // 75: fairlead.admin.v1.FoundAccounts
-	(*DynamicAccount)(nil),                 // 76: fairlead.admin.v1.DynamicAccount
-	(*PutDynamicAccountsRequest)(nil),      // 77: fairlead.admin.v1.PutDynamicAccountsRequest
-	(*PutDynamicAccountsResponse)(nil),     // 78: fairlead.admin.v1.PutDynamicAccountsResponse
-	(*DynamicResult)(nil),                  // 79: fairlead.admin.v1.DynamicResult
-	(*ChangeDynamicAccountsRequest)(nil),   // 80: fairlead.admin.v1.ChangeDynamicAccountsRequest
-	(*ChangeDynamicAccountsResponse)(nil),  // 81: fairlead.admin.v1.ChangeDynamicAccountsResponse
-	(*PlanAgentUpgradeRequest)(nil),        // 82: fairlead.admin.v1.PlanAgentUpgradeRequest
-	(*PlanAgentUpgradeResponse)(nil),       // 83: fairlead.admin.v1.PlanAgentUpgradeResponse
-	(*UpgradeAgentRequest)(nil),            // 84: fairlead.admin.v1.UpgradeAgentRequest
-	(*UpgradeAgentResponse)(nil),           // 85: fairlead.admin.v1.UpgradeAgentResponse
-	(*AgentUpgrade)(nil),                   // 86: fairlead.admin.v1.AgentUpgrade
-	(*DisconnectAgentRequest)(nil),         // 87: fairlead.admin.v1.DisconnectAgentRequest
-	(*DisconnectAgentResponse)(nil),        // 88: fairlead.admin.v1.DisconnectAgentResponse
-	(*MigrationScope)(nil),                 // 89: fairlead.admin.v1.MigrationScope
-	(*MigrationEntry)(nil),                 // 90: fairlead.admin.v1.MigrationEntry
-	(*PlanMigrationRequest)(nil),           // 91: fairlead.admin.v1.PlanMigrationRequest
-	(*PlanMigrationResponse)(nil),          // 92: fairlead.admin.v1.PlanMigrationResponse
-	(*MigrationStep)(nil),                  // 93: fairlead.admin.v1.MigrationStep
-	(*HandoverComparison)(nil),             // 94: fairlead.admin.v1.HandoverComparison
-	(*HandoverDifference)(nil),             // 95: fairlead.admin.v1.HandoverDifference
-	(*MigrationSecret)(nil),                // 96: fairlead.admin.v1.MigrationSecret
-	(*ApplyMigrationRequest)(nil),          // 97: fairlead.admin.v1.ApplyMigrationRequest
-	(*ApplyMigrationResponse)(nil),         // 98: fairlead.admin.v1.ApplyMigrationResponse
-	(*MigrationResult)(nil),                // 99: fairlead.admin.v1.MigrationResult
-	(*RollbackMigrationRequest)(nil),       // 100: fairlead.admin.v1.RollbackMigrationRequest
-	(*RollbackMigrationResponse)(nil),      // 101: fairlead.admin.v1.RollbackMigrationResponse
-	(*ListWavesRequest)(nil),               // 102: fairlead.admin.v1.ListWavesRequest
-	(*ListWavesResponse)(nil),              // 103: fairlead.admin.v1.ListWavesResponse
-	(*Wave)(nil),                           // 104: fairlead.admin.v1.Wave
-	(*WaveAccount)(nil),                    // 105: fairlead.admin.v1.WaveAccount
-	(*GetActivityRequest)(nil),             // 106: fairlead.admin.v1.GetActivityRequest
-	(*GetActivityResponse)(nil),            // 107: fairlead.admin.v1.GetActivityResponse
-	(*Minute)(nil),                         // 108: fairlead.admin.v1.Minute
-	(*ListApplicationsRequest)(nil),        // 109: fairlead.admin.v1.ListApplicationsRequest
-	(*ListApplicationsResponse)(nil),       // 110: fairlead.admin.v1.ListApplicationsResponse
-	(*Application)(nil),                    // 111: fairlead.admin.v1.Application
-	(*GetApplicationRequest)(nil),          // 112: fairlead.admin.v1.GetApplicationRequest
-	(*GetApplicationResponse)(nil),         // 113: fairlead.admin.v1.GetApplicationResponse
-	(*CachedObject)(nil),                   // 114: fairlead.admin.v1.CachedObject
-	(*InventoryStatus)(nil),                // 115: fairlead.admin.v1.InventoryStatus
-	(*HealthCounts)(nil),                   // 116: fairlead.admin.v1.HealthCounts
-	(*ListApplicationHealthRequest)(nil),   // 117: fairlead.admin.v1.ListApplicationHealthRequest
-	(*ListApplicationHealthResponse)(nil),  // 118: fairlead.admin.v1.ListApplicationHealthResponse
-	(*ApplicationHealth)(nil),              // 119: fairlead.admin.v1.ApplicationHealth
-	(*GetApplicationVersionsRequest)(nil),  // 120: fairlead.admin.v1.GetApplicationVersionsRequest
-	(*GetApplicationVersionsResponse)(nil), // 121: fairlead.admin.v1.GetApplicationVersionsResponse
-	(*VersionGroup)(nil),                   // 122: fairlead.admin.v1.VersionGroup
-	(*SearchResourcesRequest)(nil),         // 123: fairlead.admin.v1.SearchResourcesRequest
-	(*SearchResourcesResponse)(nil),        // 124: fairlead.admin.v1.SearchResourcesResponse
-	(*SearchMatch)(nil),                    // 125: fairlead.admin.v1.SearchMatch
-	(*GetResourceRequest)(nil),             // 126: fairlead.admin.v1.GetResourceRequest
-	(*GetResourceResponse)(nil),            // 127: fairlead.admin.v1.GetResourceResponse
-	(*ResourceContainer)(nil),              // 128: fairlead.admin.v1.ResourceContainer
-	(*ResourceCondition)(nil),              // 129: fairlead.admin.v1.ResourceCondition
-	(*ListFreezesRequest)(nil),             // 130: fairlead.admin.v1.ListFreezesRequest
-	(*ListFreezesResponse)(nil),            // 131: fairlead.admin.v1.ListFreezesResponse
-	(*Freeze)(nil),                         // 132: fairlead.admin.v1.Freeze
-	(*FreezeAccountsRequest)(nil),          // 133: fairlead.admin.v1.FreezeAccountsRequest
-	(*FreezeAccountsResponse)(nil),         // 134: fairlead.admin.v1.FreezeAccountsResponse
-	(*UnfreezeAccountsRequest)(nil),        // 135: fairlead.admin.v1.UnfreezeAccountsRequest
-	(*UnfreezeAccountsResponse)(nil),       // 136: fairlead.admin.v1.UnfreezeAccountsResponse
-	(*ListReceiptsRequest)(nil),            // 137: fairlead.admin.v1.ListReceiptsRequest
-	(*ListReceiptsResponse)(nil),           // 138: fairlead.admin.v1.ListReceiptsResponse
-	(*GetReceiptKeyRequest)(nil),           // 139: fairlead.admin.v1.GetReceiptKeyRequest
-	(*GetReceiptKeyResponse)(nil),          // 140: fairlead.admin.v1.GetReceiptKeyResponse
-	(*ListGroupsRequest)(nil),              // 141: fairlead.admin.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),             // 142: fairlead.admin.v1.ListGroupsResponse
-	(*ListGroupProblemsRequest)(nil),       // 143: fairlead.admin.v1.ListGroupProblemsRequest
-	(*ListGroupProblemsResponse)(nil),      // 144: fairlead.admin.v1.ListGroupProblemsResponse
-	(*BehindMembers)(nil),                  // 145: fairlead.admin.v1.BehindMembers
-	(*GroupProblem)(nil),                   // 146: fairlead.admin.v1.GroupProblem
-	(*RolloutProblem)(nil),                 // 147: fairlead.admin.v1.RolloutProblem
-	(*ListGroupValuesRequest)(nil),         // 148: fairlead.admin.v1.ListGroupValuesRequest
-	(*ListGroupValuesResponse)(nil),        // 149: fairlead.admin.v1.ListGroupValuesResponse
-	(*SetGroupRequest)(nil),                // 150: fairlead.admin.v1.SetGroupRequest
-	(*PreviewGroupRequest)(nil),            // 151: fairlead.admin.v1.PreviewGroupRequest
-	(*PreviewGroupResponse)(nil),           // 152: fairlead.admin.v1.PreviewGroupResponse
-	(*GetGroupDefinitionRequest)(nil),      // 153: fairlead.admin.v1.GetGroupDefinitionRequest
-	(*GetGroupDefinitionResponse)(nil),     // 154: fairlead.admin.v1.GetGroupDefinitionResponse
-	(*SetGroupResponse)(nil),               // 155: fairlead.admin.v1.SetGroupResponse
-	(*DeleteGroupRequest)(nil),             // 156: fairlead.admin.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),            // 157: fairlead.admin.v1.DeleteGroupResponse
-	(*SyncGroupRequest)(nil),               // 158: fairlead.admin.v1.SyncGroupRequest
-	(*SyncGroupResponse)(nil),              // 159: fairlead.admin.v1.SyncGroupResponse
-	(*ListRolloutsRequest)(nil),            // 160: fairlead.admin.v1.ListRolloutsRequest
-	(*ListRolloutsResponse)(nil),           // 161: fairlead.admin.v1.ListRolloutsResponse
-	(*Rollout)(nil),                        // 162: fairlead.admin.v1.Rollout
-	(*Diff)(nil),                           // 163: fairlead.admin.v1.Diff
-	(*DiffManifestsRequest)(nil),           // 164: fairlead.admin.v1.DiffManifestsRequest
-	(*DiffManifestsResponse)(nil),          // 165: fairlead.admin.v1.DiffManifestsResponse
-	(*GetGroupDriftRequest)(nil),           // 166: fairlead.admin.v1.GetGroupDriftRequest
-	(*GetGroupDriftResponse)(nil),          // 167: fairlead.admin.v1.GetGroupDriftResponse
-	(*AbortRolloutsRequest)(nil),           // 168: fairlead.admin.v1.AbortRolloutsRequest
-	(*AbortRolloutsResponse)(nil),          // 169: fairlead.admin.v1.AbortRolloutsResponse
-	(*RollBackRolloutRequest)(nil),         // 170: fairlead.admin.v1.RollBackRolloutRequest
-	(*RollBackRolloutResponse)(nil),        // 171: fairlead.admin.v1.RollBackRolloutResponse
-	(*Rollback)(nil),                       // 172: fairlead.admin.v1.Rollback
-	(*ReleaseGroupsRequest)(nil),           // 173: fairlead.admin.v1.ReleaseGroupsRequest
-	(*ReleaseGroupsResponse)(nil),          // 174: fairlead.admin.v1.ReleaseGroupsResponse
-	(*Group)(nil),                          // 175: fairlead.admin.v1.Group
-	nil,                                    // 176: fairlead.admin.v1.Account.LabelsEntry
-	(*RotationProgress_Client)(nil),        // 177: fairlead.admin.v1.RotationProgress.Client
-	nil,                                    // 178: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 179: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 180: fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
-	nil,                                    // 181: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 182: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 183: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*ListGroupValuesResponse_Value)(nil),  // 184: fairlead.admin.v1.ListGroupValuesResponse.Value
-	nil,                                    // 185: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	nil,                                    // 186: fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
-	(*SyncGroupResponse_Account)(nil),      // 187: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 188: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 189: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 190: fairlead.admin.v1.Rollout.Member
-	(*Diff_Resource)(nil),                  // 191: fairlead.admin.v1.Diff.Resource
-	(*Diff_Variant)(nil),                   // 192: fairlead.admin.v1.Diff.Variant
-	(*Diff_Change)(nil),                    // 193: fairlead.admin.v1.Diff.Change
-	nil,                                    // 194: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	(*Rollback_Member)(nil),                // 195: fairlead.admin.v1.Rollback.Member
-	(*Rollback_Resource)(nil),              // 196: fairlead.admin.v1.Rollback.Resource
-	(*Group_Last)(nil),                     // 197: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 198: fairlead.admin.v1.Group.Wave
-	nil,                                    // 199: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 200: google.protobuf.Timestamp
+	(*MoveProgress)(nil),                   // 4: fairlead.admin.v1.MoveProgress
+	(*UnmovedAccounts)(nil),                // 5: fairlead.admin.v1.UnmovedAccounts
+	(*Bridge)(nil),                         // 6: fairlead.admin.v1.Bridge
+	(*Session)(nil),                        // 7: fairlead.admin.v1.Session
+	(*ListAgentsRequest)(nil),              // 8: fairlead.admin.v1.ListAgentsRequest
+	(*ListAgentsResponse)(nil),             // 9: fairlead.admin.v1.ListAgentsResponse
+	(*Agent)(nil),                          // 10: fairlead.admin.v1.Agent
+	(*ListAccountsRequest)(nil),            // 11: fairlead.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),           // 12: fairlead.admin.v1.ListAccountsResponse
+	(*Account)(nil),                        // 13: fairlead.admin.v1.Account
+	(*ListFailure)(nil),                    // 14: fairlead.admin.v1.ListFailure
+	(*GetAccountRequest)(nil),              // 15: fairlead.admin.v1.GetAccountRequest
+	(*GetAccountResponse)(nil),             // 16: fairlead.admin.v1.GetAccountResponse
+	(*Finding)(nil),                        // 17: fairlead.admin.v1.Finding
+	(*DiagnoseRequest)(nil),                // 18: fairlead.admin.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),               // 19: fairlead.admin.v1.DiagnoseResponse
+	(*DatabaseLocation)(nil),               // 20: fairlead.admin.v1.DatabaseLocation
+	(*GetSupportRequest)(nil),              // 21: fairlead.admin.v1.GetSupportRequest
+	(*GetSupportResponse)(nil),             // 22: fairlead.admin.v1.GetSupportResponse
+	(*SupportFile)(nil),                    // 23: fairlead.admin.v1.SupportFile
+	(*SetLogLevelRequest)(nil),             // 24: fairlead.admin.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),            // 25: fairlead.admin.v1.SetLogLevelResponse
+	(*PauseAccountRequest)(nil),            // 26: fairlead.admin.v1.PauseAccountRequest
+	(*PauseAccountResponse)(nil),           // 27: fairlead.admin.v1.PauseAccountResponse
+	(*AcknowledgeAccountRequest)(nil),      // 28: fairlead.admin.v1.AcknowledgeAccountRequest
+	(*AcknowledgeAccountResponse)(nil),     // 29: fairlead.admin.v1.AcknowledgeAccountResponse
+	(*RemoveAccountRequest)(nil),           // 30: fairlead.admin.v1.RemoveAccountRequest
+	(*RemoveAccountResponse)(nil),          // 31: fairlead.admin.v1.RemoveAccountResponse
+	(*PreviewAccountRemovalRequest)(nil),   // 32: fairlead.admin.v1.PreviewAccountRemovalRequest
+	(*PreviewAccountRemovalResponse)(nil),  // 33: fairlead.admin.v1.PreviewAccountRemovalResponse
+	(*RemovalImpact)(nil),                  // 34: fairlead.admin.v1.RemovalImpact
+	(*RemovalEffect)(nil),                  // 35: fairlead.admin.v1.RemovalEffect
+	(*ReleaseAccountRequest)(nil),          // 36: fairlead.admin.v1.ReleaseAccountRequest
+	(*ReleaseAccountResponse)(nil),         // 37: fairlead.admin.v1.ReleaseAccountResponse
+	(*ResumeAccountRequest)(nil),           // 38: fairlead.admin.v1.ResumeAccountRequest
+	(*ResumeAccountResponse)(nil),          // 39: fairlead.admin.v1.ResumeAccountResponse
+	(*AllowClusterMoveRequest)(nil),        // 40: fairlead.admin.v1.AllowClusterMoveRequest
+	(*AllowClusterMoveResponse)(nil),       // 41: fairlead.admin.v1.AllowClusterMoveResponse
+	(*AllowReplacementRequest)(nil),        // 42: fairlead.admin.v1.AllowReplacementRequest
+	(*AllowReplacementResponse)(nil),       // 43: fairlead.admin.v1.AllowReplacementResponse
+	(*AccountPermissions)(nil),             // 44: fairlead.admin.v1.AccountPermissions
+	(*ResyncAccountRequest)(nil),           // 45: fairlead.admin.v1.ResyncAccountRequest
+	(*ResyncAccountResponse)(nil),          // 46: fairlead.admin.v1.ResyncAccountResponse
+	(*ResyncedGroup)(nil),                  // 47: fairlead.admin.v1.ResyncedGroup
+	(*CreateTokenRequest)(nil),             // 48: fairlead.admin.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),            // 49: fairlead.admin.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),              // 50: fairlead.admin.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),             // 51: fairlead.admin.v1.ListTokensResponse
+	(*Token)(nil),                          // 52: fairlead.admin.v1.Token
+	(*RevokeTokenRequest)(nil),             // 53: fairlead.admin.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),            // 54: fairlead.admin.v1.RevokeTokenResponse
+	(*ExecuteRequest)(nil),                 // 55: fairlead.admin.v1.ExecuteRequest
+	(*ExecuteResponse)(nil),                // 56: fairlead.admin.v1.ExecuteResponse
+	(*ListAuditRequest)(nil),               // 57: fairlead.admin.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),              // 58: fairlead.admin.v1.ListAuditResponse
+	(*AuditEntry)(nil),                     // 59: fairlead.admin.v1.AuditEntry
+	(*RotateKeyRequest)(nil),               // 60: fairlead.admin.v1.RotateKeyRequest
+	(*RotateKeyResponse)(nil),              // 61: fairlead.admin.v1.RotateKeyResponse
+	(*ReplaceAuthorityRequest)(nil),        // 62: fairlead.admin.v1.ReplaceAuthorityRequest
+	(*ReplaceAuthorityResponse)(nil),       // 63: fairlead.admin.v1.ReplaceAuthorityResponse
+	(*RotationProgress)(nil),               // 64: fairlead.admin.v1.RotationProgress
+	(*ListOperationsRequest)(nil),          // 65: fairlead.admin.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),         // 66: fairlead.admin.v1.ListOperationsResponse
+	(*Operation)(nil),                      // 67: fairlead.admin.v1.Operation
+	(*ListOperationsModesRequest)(nil),     // 68: fairlead.admin.v1.ListOperationsModesRequest
+	(*ListOperationsModesResponse)(nil),    // 69: fairlead.admin.v1.ListOperationsModesResponse
+	(*OperationsMode)(nil),                 // 70: fairlead.admin.v1.OperationsMode
+	(*SetOperationsModeRequest)(nil),       // 71: fairlead.admin.v1.SetOperationsModeRequest
+	(*SetOperationsModeResponse)(nil),      // 72: fairlead.admin.v1.SetOperationsModeResponse
+	(*IssuePluginCertificateRequest)(nil),  // 73: fairlead.admin.v1.IssuePluginCertificateRequest
+	(*IssuePluginCertificateResponse)(nil), // 74: fairlead.admin.v1.IssuePluginCertificateResponse
+	(*ListDynamicAccountsRequest)(nil),     // 75: fairlead.admin.v1.ListDynamicAccountsRequest
+	(*ListDynamicAccountsResponse)(nil),    // 76: fairlead.admin.v1.ListDynamicAccountsResponse
+	(*FoundAccounts)(nil),                  // 77: fairlead.admin.v1.FoundAccounts
+	(*DynamicAccount)(nil),                 // 78: fairlead.admin.v1.DynamicAccount
+	(*PutDynamicAccountsRequest)(nil),      // 79: fairlead.admin.v1.PutDynamicAccountsRequest
+	(*PutDynamicAccountsResponse)(nil),     // 80: fairlead.admin.v1.PutDynamicAccountsResponse
+	(*DynamicResult)(nil),                  // 81: fairlead.admin.v1.DynamicResult
+	(*ChangeDynamicAccountsRequest)(nil),   // 82: fairlead.admin.v1.ChangeDynamicAccountsRequest
+	(*ChangeDynamicAccountsResponse)(nil),  // 83: fairlead.admin.v1.ChangeDynamicAccountsResponse
+	(*PlanAgentUpgradeRequest)(nil),        // 84: fairlead.admin.v1.PlanAgentUpgradeRequest
+	(*PlanAgentUpgradeResponse)(nil),       // 85: fairlead.admin.v1.PlanAgentUpgradeResponse
+	(*UpgradeAgentRequest)(nil),            // 86: fairlead.admin.v1.UpgradeAgentRequest
+	(*UpgradeAgentResponse)(nil),           // 87: fairlead.admin.v1.UpgradeAgentResponse
+	(*AgentUpgrade)(nil),                   // 88: fairlead.admin.v1.AgentUpgrade
+	(*DisconnectAgentRequest)(nil),         // 89: fairlead.admin.v1.DisconnectAgentRequest
+	(*DisconnectAgentResponse)(nil),        // 90: fairlead.admin.v1.DisconnectAgentResponse
+	(*MigrationScope)(nil),                 // 91: fairlead.admin.v1.MigrationScope
+	(*MigrationEntry)(nil),                 // 92: fairlead.admin.v1.MigrationEntry
+	(*PlanMigrationRequest)(nil),           // 93: fairlead.admin.v1.PlanMigrationRequest
+	(*PlanMigrationResponse)(nil),          // 94: fairlead.admin.v1.PlanMigrationResponse
+	(*MigrationStep)(nil),                  // 95: fairlead.admin.v1.MigrationStep
+	(*HandoverComparison)(nil),             // 96: fairlead.admin.v1.HandoverComparison
+	(*HandoverDifference)(nil),             // 97: fairlead.admin.v1.HandoverDifference
+	(*MigrationSecret)(nil),                // 98: fairlead.admin.v1.MigrationSecret
+	(*ApplyMigrationRequest)(nil),          // 99: fairlead.admin.v1.ApplyMigrationRequest
+	(*ApplyMigrationResponse)(nil),         // 100: fairlead.admin.v1.ApplyMigrationResponse
+	(*MigrationResult)(nil),                // 101: fairlead.admin.v1.MigrationResult
+	(*RollbackMigrationRequest)(nil),       // 102: fairlead.admin.v1.RollbackMigrationRequest
+	(*RollbackMigrationResponse)(nil),      // 103: fairlead.admin.v1.RollbackMigrationResponse
+	(*ListWavesRequest)(nil),               // 104: fairlead.admin.v1.ListWavesRequest
+	(*ListWavesResponse)(nil),              // 105: fairlead.admin.v1.ListWavesResponse
+	(*Wave)(nil),                           // 106: fairlead.admin.v1.Wave
+	(*WaveAccount)(nil),                    // 107: fairlead.admin.v1.WaveAccount
+	(*GetActivityRequest)(nil),             // 108: fairlead.admin.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),            // 109: fairlead.admin.v1.GetActivityResponse
+	(*Minute)(nil),                         // 110: fairlead.admin.v1.Minute
+	(*ListApplicationsRequest)(nil),        // 111: fairlead.admin.v1.ListApplicationsRequest
+	(*ListApplicationsResponse)(nil),       // 112: fairlead.admin.v1.ListApplicationsResponse
+	(*Application)(nil),                    // 113: fairlead.admin.v1.Application
+	(*GetApplicationRequest)(nil),          // 114: fairlead.admin.v1.GetApplicationRequest
+	(*GetApplicationResponse)(nil),         // 115: fairlead.admin.v1.GetApplicationResponse
+	(*CachedObject)(nil),                   // 116: fairlead.admin.v1.CachedObject
+	(*InventoryStatus)(nil),                // 117: fairlead.admin.v1.InventoryStatus
+	(*HealthCounts)(nil),                   // 118: fairlead.admin.v1.HealthCounts
+	(*ListApplicationHealthRequest)(nil),   // 119: fairlead.admin.v1.ListApplicationHealthRequest
+	(*ListApplicationHealthResponse)(nil),  // 120: fairlead.admin.v1.ListApplicationHealthResponse
+	(*ApplicationHealth)(nil),              // 121: fairlead.admin.v1.ApplicationHealth
+	(*GetApplicationVersionsRequest)(nil),  // 122: fairlead.admin.v1.GetApplicationVersionsRequest
+	(*GetApplicationVersionsResponse)(nil), // 123: fairlead.admin.v1.GetApplicationVersionsResponse
+	(*VersionGroup)(nil),                   // 124: fairlead.admin.v1.VersionGroup
+	(*SearchResourcesRequest)(nil),         // 125: fairlead.admin.v1.SearchResourcesRequest
+	(*SearchResourcesResponse)(nil),        // 126: fairlead.admin.v1.SearchResourcesResponse
+	(*SearchMatch)(nil),                    // 127: fairlead.admin.v1.SearchMatch
+	(*GetResourceRequest)(nil),             // 128: fairlead.admin.v1.GetResourceRequest
+	(*GetResourceResponse)(nil),            // 129: fairlead.admin.v1.GetResourceResponse
+	(*ResourceContainer)(nil),              // 130: fairlead.admin.v1.ResourceContainer
+	(*ResourceCondition)(nil),              // 131: fairlead.admin.v1.ResourceCondition
+	(*ListFreezesRequest)(nil),             // 132: fairlead.admin.v1.ListFreezesRequest
+	(*ListFreezesResponse)(nil),            // 133: fairlead.admin.v1.ListFreezesResponse
+	(*Freeze)(nil),                         // 134: fairlead.admin.v1.Freeze
+	(*FreezeAccountsRequest)(nil),          // 135: fairlead.admin.v1.FreezeAccountsRequest
+	(*FreezeAccountsResponse)(nil),         // 136: fairlead.admin.v1.FreezeAccountsResponse
+	(*UnfreezeAccountsRequest)(nil),        // 137: fairlead.admin.v1.UnfreezeAccountsRequest
+	(*UnfreezeAccountsResponse)(nil),       // 138: fairlead.admin.v1.UnfreezeAccountsResponse
+	(*ListReceiptsRequest)(nil),            // 139: fairlead.admin.v1.ListReceiptsRequest
+	(*ListReceiptsResponse)(nil),           // 140: fairlead.admin.v1.ListReceiptsResponse
+	(*GetReceiptKeyRequest)(nil),           // 141: fairlead.admin.v1.GetReceiptKeyRequest
+	(*GetReceiptKeyResponse)(nil),          // 142: fairlead.admin.v1.GetReceiptKeyResponse
+	(*ListGroupsRequest)(nil),              // 143: fairlead.admin.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),             // 144: fairlead.admin.v1.ListGroupsResponse
+	(*ListGroupProblemsRequest)(nil),       // 145: fairlead.admin.v1.ListGroupProblemsRequest
+	(*ListGroupProblemsResponse)(nil),      // 146: fairlead.admin.v1.ListGroupProblemsResponse
+	(*BehindMembers)(nil),                  // 147: fairlead.admin.v1.BehindMembers
+	(*GroupProblem)(nil),                   // 148: fairlead.admin.v1.GroupProblem
+	(*RolloutProblem)(nil),                 // 149: fairlead.admin.v1.RolloutProblem
+	(*ListGroupValuesRequest)(nil),         // 150: fairlead.admin.v1.ListGroupValuesRequest
+	(*ListGroupValuesResponse)(nil),        // 151: fairlead.admin.v1.ListGroupValuesResponse
+	(*SetGroupRequest)(nil),                // 152: fairlead.admin.v1.SetGroupRequest
+	(*PreviewGroupRequest)(nil),            // 153: fairlead.admin.v1.PreviewGroupRequest
+	(*PreviewGroupResponse)(nil),           // 154: fairlead.admin.v1.PreviewGroupResponse
+	(*GetGroupDefinitionRequest)(nil),      // 155: fairlead.admin.v1.GetGroupDefinitionRequest
+	(*GetGroupDefinitionResponse)(nil),     // 156: fairlead.admin.v1.GetGroupDefinitionResponse
+	(*SetGroupResponse)(nil),               // 157: fairlead.admin.v1.SetGroupResponse
+	(*DeleteGroupRequest)(nil),             // 158: fairlead.admin.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),            // 159: fairlead.admin.v1.DeleteGroupResponse
+	(*SyncGroupRequest)(nil),               // 160: fairlead.admin.v1.SyncGroupRequest
+	(*SyncGroupResponse)(nil),              // 161: fairlead.admin.v1.SyncGroupResponse
+	(*ListRolloutsRequest)(nil),            // 162: fairlead.admin.v1.ListRolloutsRequest
+	(*ListRolloutsResponse)(nil),           // 163: fairlead.admin.v1.ListRolloutsResponse
+	(*Rollout)(nil),                        // 164: fairlead.admin.v1.Rollout
+	(*Diff)(nil),                           // 165: fairlead.admin.v1.Diff
+	(*DiffManifestsRequest)(nil),           // 166: fairlead.admin.v1.DiffManifestsRequest
+	(*DiffManifestsResponse)(nil),          // 167: fairlead.admin.v1.DiffManifestsResponse
+	(*GetGroupDriftRequest)(nil),           // 168: fairlead.admin.v1.GetGroupDriftRequest
+	(*GetGroupDriftResponse)(nil),          // 169: fairlead.admin.v1.GetGroupDriftResponse
+	(*AbortRolloutsRequest)(nil),           // 170: fairlead.admin.v1.AbortRolloutsRequest
+	(*AbortRolloutsResponse)(nil),          // 171: fairlead.admin.v1.AbortRolloutsResponse
+	(*RollBackRolloutRequest)(nil),         // 172: fairlead.admin.v1.RollBackRolloutRequest
+	(*RollBackRolloutResponse)(nil),        // 173: fairlead.admin.v1.RollBackRolloutResponse
+	(*Rollback)(nil),                       // 174: fairlead.admin.v1.Rollback
+	(*ReleaseGroupsRequest)(nil),           // 175: fairlead.admin.v1.ReleaseGroupsRequest
+	(*ReleaseGroupsResponse)(nil),          // 176: fairlead.admin.v1.ReleaseGroupsResponse
+	(*Group)(nil),                          // 177: fairlead.admin.v1.Group
+	nil,                                    // 178: fairlead.admin.v1.Account.LabelsEntry
+	(*RotationProgress_Client)(nil),        // 179: fairlead.admin.v1.RotationProgress.Client
+	nil,                                    // 180: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 181: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 182: fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
+	nil,                                    // 183: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 184: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 185: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*ListGroupValuesResponse_Value)(nil),  // 186: fairlead.admin.v1.ListGroupValuesResponse.Value
+	nil,                                    // 187: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	nil,                                    // 188: fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
+	(*SyncGroupResponse_Account)(nil),      // 189: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 190: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 191: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 192: fairlead.admin.v1.Rollout.Member
+	(*Diff_Resource)(nil),                  // 193: fairlead.admin.v1.Diff.Resource
+	(*Diff_Variant)(nil),                   // 194: fairlead.admin.v1.Diff.Variant
+	(*Diff_Change)(nil),                    // 195: fairlead.admin.v1.Diff.Change
+	nil,                                    // 196: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	(*Rollback_Member)(nil),                // 197: fairlead.admin.v1.Rollback.Member
+	(*Rollback_Resource)(nil),              // 198: fairlead.admin.v1.Rollback.Resource
+	(*Group_Last)(nil),                     // 199: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 200: fairlead.admin.v1.Group.Wave
+	nil,                                    // 201: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 202: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	200, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
-	5,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
-	4,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
-	15,  // 3: fairlead.admin.v1.GetStatusResponse.findings:type_name -> fairlead.admin.v1.Finding
-	200, // 4: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	200, // 5: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
-	8,   // 6: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	200, // 7: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
-	11,  // 8: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	200, // 9: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	200, // 10: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
-	15,  // 11: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
-	132, // 12: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	176, // 13: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	200, // 14: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
-	12,  // 15: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
-	11,  // 16: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
-	15,  // 17: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	200, // 18: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
-	15,  // 19: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	200, // 20: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
-	18,  // 21: fairlead.admin.v1.DiagnoseResponse.database:type_name -> fairlead.admin.v1.DatabaseLocation
-	21,  // 22: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
-	32,  // 23: fairlead.admin.v1.PreviewAccountRemovalResponse.impacts:type_name -> fairlead.admin.v1.RemovalImpact
-	33,  // 24: fairlead.admin.v1.RemovalImpact.built_in:type_name -> fairlead.admin.v1.RemovalEffect
-	33,  // 25: fairlead.admin.v1.RemovalImpact.groups:type_name -> fairlead.admin.v1.RemovalEffect
-	33,  // 26: fairlead.admin.v1.RemovalImpact.tokens:type_name -> fairlead.admin.v1.RemovalEffect
-	42,  // 27: fairlead.admin.v1.AllowReplacementRequest.permissions:type_name -> fairlead.admin.v1.AccountPermissions
-	45,  // 28: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
-	12,  // 29: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
-	42,  // 30: fairlead.admin.v1.CreateTokenRequest.declared_permissions:type_name -> fairlead.admin.v1.AccountPermissions
-	50,  // 31: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	200, // 32: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	200, // 33: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	200, // 34: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
-	200, // 35: fairlead.admin.v1.Token.last_rejected:type_name -> google.protobuf.Timestamp
-	57,  // 36: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	200, // 37: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
-	62,  // 38: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
-	177, // 39: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
-	200, // 40: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
-	65,  // 41: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	200, // 42: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	200, // 43: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	200, // 44: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	200, // 45: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	200, // 46: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
-	68,  // 47: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	200, // 48: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	178, // 49: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	76,  // 50: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
-	75,  // 51: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	200, // 52: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	179, // 53: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	180, // 54: fairlead.admin.v1.FoundAccounts.refused_codes:type_name -> fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
-	181, // 55: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	200, // 56: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	200, // 57: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
-	79,  // 58: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	76,  // 59: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
-	79,  // 60: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	86,  // 61: fairlead.admin.v1.PlanAgentUpgradeResponse.agents:type_name -> fairlead.admin.v1.AgentUpgrade
-	86,  // 62: fairlead.admin.v1.UpgradeAgentResponse.agent:type_name -> fairlead.admin.v1.AgentUpgrade
-	90,  // 63: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	182, // 64: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	183, // 65: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	89,  // 66: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	93,  // 67: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
-	15,  // 68: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
-	96,  // 69: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
-	94,  // 70: fairlead.admin.v1.MigrationStep.comparison:type_name -> fairlead.admin.v1.HandoverComparison
-	95,  // 71: fairlead.admin.v1.HandoverComparison.differences:type_name -> fairlead.admin.v1.HandoverDifference
-	89,  // 72: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	99,  // 73: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	99,  // 74: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	104, // 75: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	200, // 76: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
-	105, // 77: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	200, // 78: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
-	108, // 79: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	200, // 80: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
-	111, // 81: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
-	114, // 82: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	200, // 83: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	200, // 84: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
-	200, // 85: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
-	119, // 86: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
-	115, // 87: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	116, // 88: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
-	122, // 89: fairlead.admin.v1.GetApplicationVersionsResponse.groups:type_name -> fairlead.admin.v1.VersionGroup
-	116, // 90: fairlead.admin.v1.GetApplicationVersionsResponse.accounts:type_name -> fairlead.admin.v1.HealthCounts
-	115, // 91: fairlead.admin.v1.GetApplicationVersionsResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	114, // 92: fairlead.admin.v1.VersionGroup.workloads:type_name -> fairlead.admin.v1.CachedObject
-	114, // 93: fairlead.admin.v1.SearchResourcesResponse.workloads:type_name -> fairlead.admin.v1.CachedObject
-	114, // 94: fairlead.admin.v1.SearchResourcesResponse.pods:type_name -> fairlead.admin.v1.CachedObject
-	125, // 95: fairlead.admin.v1.SearchResourcesResponse.namespaces:type_name -> fairlead.admin.v1.SearchMatch
-	125, // 96: fairlead.admin.v1.SearchResourcesResponse.images:type_name -> fairlead.admin.v1.SearchMatch
-	115, // 97: fairlead.admin.v1.SearchResourcesResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	114, // 98: fairlead.admin.v1.GetResourceResponse.resource:type_name -> fairlead.admin.v1.CachedObject
-	128, // 99: fairlead.admin.v1.GetResourceResponse.containers:type_name -> fairlead.admin.v1.ResourceContainer
-	129, // 100: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
-	114, // 101: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
-	115, // 102: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	200, // 103: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
-	132, // 104: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	200, // 105: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	200, // 106: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	200, // 107: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	175, // 108: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	146, // 109: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
-	147, // 110: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
-	145, // 111: fairlead.admin.v1.ListGroupProblemsResponse.behind:type_name -> fairlead.admin.v1.BehindMembers
-	200, // 112: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
-	184, // 113: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
-	150, // 114: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
-	175, // 115: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
-	200, // 116: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
-	187, // 117: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
-	185, // 118: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	186, // 119: fairlead.admin.v1.SyncGroupResponse.outdated_codes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
-	162, // 120: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	200, // 121: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	200, // 122: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	189, // 123: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	190, // 124: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	163, // 125: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
-	172, // 126: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
-	191, // 127: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
-	192, // 128: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
-	163, // 129: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
-	163, // 130: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
-	194, // 131: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	162, // 132: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
-	195, // 133: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
-	198, // 134: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	200, // 135: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	197, // 136: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	145, // 137: fairlead.admin.v1.Group.behind:type_name -> fairlead.admin.v1.BehindMembers
-	0,   // 138: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
-	188, // 139: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	190, // 140: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	192, // 141: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
-	193, // 142: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
-	196, // 143: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
-	200, // 144: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	199, // 145: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	2,   // 146: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	9,   // 147: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	13,  // 148: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	6,   // 149: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	28,  // 150: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	30,  // 151: fairlead.admin.v1.AdminService.PreviewAccountRemoval:input_type -> fairlead.admin.v1.PreviewAccountRemovalRequest
-	34,  // 152: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	24,  // 153: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	36,  // 154: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	40,  // 155: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
-	26,  // 156: fairlead.admin.v1.AdminService.AcknowledgeAccount:input_type -> fairlead.admin.v1.AcknowledgeAccountRequest
-	38,  // 157: fairlead.admin.v1.AdminService.AllowClusterMove:input_type -> fairlead.admin.v1.AllowClusterMoveRequest
-	43,  // 158: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	46,  // 159: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	48,  // 160: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	51,  // 161: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	53,  // 162: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	55,  // 163: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	58,  // 164: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	60,  // 165: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	63,  // 166: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	66,  // 167: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	73,  // 168: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	77,  // 169: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	80,  // 170: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	91,  // 171: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	97,  // 172: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	100, // 173: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	102, // 174: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	87,  // 175: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	82,  // 176: fairlead.admin.v1.AdminService.PlanAgentUpgrade:input_type -> fairlead.admin.v1.PlanAgentUpgradeRequest
-	84,  // 177: fairlead.admin.v1.AdminService.UpgradeAgent:input_type -> fairlead.admin.v1.UpgradeAgentRequest
-	69,  // 178: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	71,  // 179: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	16,  // 180: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	19,  // 181: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	22,  // 182: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	106, // 183: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	109, // 184: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	112, // 185: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	117, // 186: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
-	120, // 187: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
-	123, // 188: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
-	126, // 189: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
-	130, // 190: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	133, // 191: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	135, // 192: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	137, // 193: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	139, // 194: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	141, // 195: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	143, // 196: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
-	148, // 197: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
-	173, // 198: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	150, // 199: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	151, // 200: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
-	153, // 201: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
-	156, // 202: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	158, // 203: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	164, // 204: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
-	166, // 205: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
-	160, // 206: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	168, // 207: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	170, // 208: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
-	3,   // 209: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	10,  // 210: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	14,  // 211: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	7,   // 212: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	29,  // 213: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	31,  // 214: fairlead.admin.v1.AdminService.PreviewAccountRemoval:output_type -> fairlead.admin.v1.PreviewAccountRemovalResponse
-	35,  // 215: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	25,  // 216: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	37,  // 217: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	41,  // 218: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
-	27,  // 219: fairlead.admin.v1.AdminService.AcknowledgeAccount:output_type -> fairlead.admin.v1.AcknowledgeAccountResponse
-	39,  // 220: fairlead.admin.v1.AdminService.AllowClusterMove:output_type -> fairlead.admin.v1.AllowClusterMoveResponse
-	44,  // 221: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	47,  // 222: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	49,  // 223: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	52,  // 224: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	54,  // 225: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	56,  // 226: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	59,  // 227: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	61,  // 228: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	64,  // 229: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	67,  // 230: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	74,  // 231: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	78,  // 232: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	81,  // 233: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	92,  // 234: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	98,  // 235: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	101, // 236: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	103, // 237: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	88,  // 238: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	83,  // 239: fairlead.admin.v1.AdminService.PlanAgentUpgrade:output_type -> fairlead.admin.v1.PlanAgentUpgradeResponse
-	85,  // 240: fairlead.admin.v1.AdminService.UpgradeAgent:output_type -> fairlead.admin.v1.UpgradeAgentResponse
-	70,  // 241: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	72,  // 242: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	17,  // 243: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	20,  // 244: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	23,  // 245: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	107, // 246: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	110, // 247: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	113, // 248: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	118, // 249: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
-	121, // 250: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
-	124, // 251: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
-	127, // 252: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
-	131, // 253: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	134, // 254: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	136, // 255: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	138, // 256: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	140, // 257: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	142, // 258: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	144, // 259: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
-	149, // 260: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
-	174, // 261: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	155, // 262: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	152, // 263: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
-	154, // 264: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
-	157, // 265: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	159, // 266: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	165, // 267: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
-	167, // 268: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
-	161, // 269: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	169, // 270: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	171, // 271: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
-	209, // [209:272] is the sub-list for method output_type
-	146, // [146:209] is the sub-list for method input_type
-	146, // [146:146] is the sub-list for extension type_name
-	146, // [146:146] is the sub-list for extension extendee
-	0,   // [0:146] is the sub-list for field type_name
+	202, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	7,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
+	6,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
+	17,  // 3: fairlead.admin.v1.GetStatusResponse.findings:type_name -> fairlead.admin.v1.Finding
+	4,   // 4: fairlead.admin.v1.GetStatusResponse.move_progress:type_name -> fairlead.admin.v1.MoveProgress
+	5,   // 5: fairlead.admin.v1.MoveProgress.remaining:type_name -> fairlead.admin.v1.UnmovedAccounts
+	202, // 6: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	202, // 7: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	10,  // 8: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
+	202, // 9: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	13,  // 10: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
+	202, // 11: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	202, // 12: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	17,  // 13: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
+	134, // 14: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
+	178, // 15: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	202, // 16: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	14,  // 17: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
+	13,  // 18: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
+	17,  // 19: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
+	202, // 20: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	17,  // 21: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
+	202, // 22: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	20,  // 23: fairlead.admin.v1.DiagnoseResponse.database:type_name -> fairlead.admin.v1.DatabaseLocation
+	23,  // 24: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
+	34,  // 25: fairlead.admin.v1.PreviewAccountRemovalResponse.impacts:type_name -> fairlead.admin.v1.RemovalImpact
+	35,  // 26: fairlead.admin.v1.RemovalImpact.built_in:type_name -> fairlead.admin.v1.RemovalEffect
+	35,  // 27: fairlead.admin.v1.RemovalImpact.groups:type_name -> fairlead.admin.v1.RemovalEffect
+	35,  // 28: fairlead.admin.v1.RemovalImpact.tokens:type_name -> fairlead.admin.v1.RemovalEffect
+	44,  // 29: fairlead.admin.v1.AllowReplacementRequest.permissions:type_name -> fairlead.admin.v1.AccountPermissions
+	47,  // 30: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
+	14,  // 31: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
+	44,  // 32: fairlead.admin.v1.CreateTokenRequest.declared_permissions:type_name -> fairlead.admin.v1.AccountPermissions
+	52,  // 33: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
+	202, // 34: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	202, // 35: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	202, // 36: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	202, // 37: fairlead.admin.v1.Token.last_rejected:type_name -> google.protobuf.Timestamp
+	59,  // 38: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
+	202, // 39: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	64,  // 40: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
+	179, // 41: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
+	202, // 42: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
+	67,  // 43: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
+	202, // 44: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	202, // 45: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	202, // 46: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	202, // 47: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	202, // 48: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	70,  // 49: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
+	202, // 50: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	180, // 51: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	78,  // 52: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
+	77,  // 53: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
+	202, // 54: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	181, // 55: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	182, // 56: fairlead.admin.v1.FoundAccounts.refused_codes:type_name -> fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
+	183, // 57: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	202, // 58: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	202, // 59: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	81,  // 60: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	78,  // 61: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
+	81,  // 62: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	88,  // 63: fairlead.admin.v1.PlanAgentUpgradeResponse.agents:type_name -> fairlead.admin.v1.AgentUpgrade
+	88,  // 64: fairlead.admin.v1.UpgradeAgentResponse.agent:type_name -> fairlead.admin.v1.AgentUpgrade
+	92,  // 65: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
+	184, // 66: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	185, // 67: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	91,  // 68: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	95,  // 69: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
+	17,  // 70: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
+	98,  // 71: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
+	96,  // 72: fairlead.admin.v1.MigrationStep.comparison:type_name -> fairlead.admin.v1.HandoverComparison
+	97,  // 73: fairlead.admin.v1.HandoverComparison.differences:type_name -> fairlead.admin.v1.HandoverDifference
+	91,  // 74: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	101, // 75: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	101, // 76: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	106, // 77: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
+	202, // 78: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	107, // 79: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
+	202, // 80: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	110, // 81: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
+	202, // 82: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	113, // 83: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
+	116, // 84: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
+	202, // 85: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	202, // 86: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	202, // 87: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
+	121, // 88: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
+	117, // 89: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	118, // 90: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
+	124, // 91: fairlead.admin.v1.GetApplicationVersionsResponse.groups:type_name -> fairlead.admin.v1.VersionGroup
+	118, // 92: fairlead.admin.v1.GetApplicationVersionsResponse.accounts:type_name -> fairlead.admin.v1.HealthCounts
+	117, // 93: fairlead.admin.v1.GetApplicationVersionsResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	116, // 94: fairlead.admin.v1.VersionGroup.workloads:type_name -> fairlead.admin.v1.CachedObject
+	116, // 95: fairlead.admin.v1.SearchResourcesResponse.workloads:type_name -> fairlead.admin.v1.CachedObject
+	116, // 96: fairlead.admin.v1.SearchResourcesResponse.pods:type_name -> fairlead.admin.v1.CachedObject
+	127, // 97: fairlead.admin.v1.SearchResourcesResponse.namespaces:type_name -> fairlead.admin.v1.SearchMatch
+	127, // 98: fairlead.admin.v1.SearchResourcesResponse.images:type_name -> fairlead.admin.v1.SearchMatch
+	117, // 99: fairlead.admin.v1.SearchResourcesResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	116, // 100: fairlead.admin.v1.GetResourceResponse.resource:type_name -> fairlead.admin.v1.CachedObject
+	130, // 101: fairlead.admin.v1.GetResourceResponse.containers:type_name -> fairlead.admin.v1.ResourceContainer
+	131, // 102: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
+	116, // 103: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
+	117, // 104: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	202, // 105: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
+	134, // 106: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
+	202, // 107: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	202, // 108: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	202, // 109: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	177, // 110: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	148, // 111: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
+	149, // 112: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
+	147, // 113: fairlead.admin.v1.ListGroupProblemsResponse.behind:type_name -> fairlead.admin.v1.BehindMembers
+	202, // 114: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
+	186, // 115: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
+	152, // 116: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
+	177, // 117: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
+	202, // 118: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
+	189, // 119: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	187, // 120: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	188, // 121: fairlead.admin.v1.SyncGroupResponse.outdated_codes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
+	164, // 122: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
+	202, // 123: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	202, // 124: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	191, // 125: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	192, // 126: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	165, // 127: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
+	174, // 128: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
+	193, // 129: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
+	194, // 130: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
+	165, // 131: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
+	165, // 132: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
+	196, // 133: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	164, // 134: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
+	197, // 135: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
+	200, // 136: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	202, // 137: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	199, // 138: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	147, // 139: fairlead.admin.v1.Group.behind:type_name -> fairlead.admin.v1.BehindMembers
+	0,   // 140: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
+	190, // 141: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	192, // 142: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	194, // 143: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
+	195, // 144: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
+	198, // 145: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
+	202, // 146: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	201, // 147: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	2,   // 148: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	11,  // 149: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	15,  // 150: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	8,   // 151: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	30,  // 152: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	32,  // 153: fairlead.admin.v1.AdminService.PreviewAccountRemoval:input_type -> fairlead.admin.v1.PreviewAccountRemovalRequest
+	36,  // 154: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	26,  // 155: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	38,  // 156: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	42,  // 157: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
+	28,  // 158: fairlead.admin.v1.AdminService.AcknowledgeAccount:input_type -> fairlead.admin.v1.AcknowledgeAccountRequest
+	40,  // 159: fairlead.admin.v1.AdminService.AllowClusterMove:input_type -> fairlead.admin.v1.AllowClusterMoveRequest
+	45,  // 160: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	48,  // 161: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	50,  // 162: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	53,  // 163: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	55,  // 164: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	57,  // 165: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	60,  // 166: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	62,  // 167: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	65,  // 168: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	68,  // 169: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	75,  // 170: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	79,  // 171: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	82,  // 172: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	93,  // 173: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	99,  // 174: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	102, // 175: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	104, // 176: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	89,  // 177: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	84,  // 178: fairlead.admin.v1.AdminService.PlanAgentUpgrade:input_type -> fairlead.admin.v1.PlanAgentUpgradeRequest
+	86,  // 179: fairlead.admin.v1.AdminService.UpgradeAgent:input_type -> fairlead.admin.v1.UpgradeAgentRequest
+	71,  // 180: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	73,  // 181: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	18,  // 182: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	21,  // 183: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	24,  // 184: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	108, // 185: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	111, // 186: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	114, // 187: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	119, // 188: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
+	122, // 189: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
+	125, // 190: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
+	128, // 191: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
+	132, // 192: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	135, // 193: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	137, // 194: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	139, // 195: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	141, // 196: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	143, // 197: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	145, // 198: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
+	150, // 199: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
+	175, // 200: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	152, // 201: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	153, // 202: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
+	155, // 203: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
+	158, // 204: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	160, // 205: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	166, // 206: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
+	168, // 207: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
+	162, // 208: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	170, // 209: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	172, // 210: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
+	3,   // 211: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	12,  // 212: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	16,  // 213: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	9,   // 214: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	31,  // 215: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	33,  // 216: fairlead.admin.v1.AdminService.PreviewAccountRemoval:output_type -> fairlead.admin.v1.PreviewAccountRemovalResponse
+	37,  // 217: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	27,  // 218: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	39,  // 219: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	43,  // 220: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
+	29,  // 221: fairlead.admin.v1.AdminService.AcknowledgeAccount:output_type -> fairlead.admin.v1.AcknowledgeAccountResponse
+	41,  // 222: fairlead.admin.v1.AdminService.AllowClusterMove:output_type -> fairlead.admin.v1.AllowClusterMoveResponse
+	46,  // 223: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	49,  // 224: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	51,  // 225: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	54,  // 226: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	56,  // 227: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	58,  // 228: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	61,  // 229: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	63,  // 230: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	66,  // 231: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	69,  // 232: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	76,  // 233: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	80,  // 234: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	83,  // 235: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	94,  // 236: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	100, // 237: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	103, // 238: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	105, // 239: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	90,  // 240: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	85,  // 241: fairlead.admin.v1.AdminService.PlanAgentUpgrade:output_type -> fairlead.admin.v1.PlanAgentUpgradeResponse
+	87,  // 242: fairlead.admin.v1.AdminService.UpgradeAgent:output_type -> fairlead.admin.v1.UpgradeAgentResponse
+	72,  // 243: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	74,  // 244: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	19,  // 245: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	22,  // 246: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	25,  // 247: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	109, // 248: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	112, // 249: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	115, // 250: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	120, // 251: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
+	123, // 252: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
+	126, // 253: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
+	129, // 254: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
+	133, // 255: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	136, // 256: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	138, // 257: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	140, // 258: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	142, // 259: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	144, // 260: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	146, // 261: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
+	151, // 262: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
+	176, // 263: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	157, // 264: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	154, // 265: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
+	156, // 266: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
+	159, // 267: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	161, // 268: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	167, // 269: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
+	169, // 270: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
+	163, // 271: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	171, // 272: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	173, // 273: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
+	211, // [211:274] is the sub-list for method output_type
+	148, // [148:211] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_admin_v1_admin_proto_init() }
@@ -15409,7 +15589,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 		return
 	}
 	file_fairlead_admin_v1_admin_proto_msgTypes[2].OneofWrappers = []any{}
-	file_fairlead_admin_v1_admin_proto_msgTypes[53].OneofWrappers = []any{
+	file_fairlead_admin_v1_admin_proto_msgTypes[55].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
 		(*ExecuteResponse_ExitCode)(nil),
@@ -15421,7 +15601,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   199,
+			NumMessages:   201,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
