@@ -19,7 +19,8 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-const usedByBuiltIn = "already used by built-in account"
+// usedByBuiltIn is part of every rejection, and of the reason why an agent waits.
+const usedByBuiltIn = "built-in account"
 
 // No plugin has reported, as if Clouddriver were down or had an older plugin.
 func TestBuiltInNames_StoredAccountKeepsName(t *testing.T) {

@@ -125,7 +125,6 @@ func (m *migrationPart) newWaveService() *migration.Service {
 		Keyring:                 c.Keyring,
 		AllowedServers:          c.Config.Accounts.Dynamic.Servers,
 		OriginOf:                m.scanner.OriginOf,
-		GroupNames:              c.GroupNames,
 		ListClouddriverAccounts: m.scanner.ListAccounts,
 		IsPluginActive:          c.PluginCalls.IsPluginConnected,
 		RestoreKubeconfig:       m.scanner.RestoreIfReferenced,

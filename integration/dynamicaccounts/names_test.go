@@ -53,7 +53,7 @@ func TestBuiltInAccounts_KeepTheirCluster(t *testing.T) {
 			for _, name := range names {
 				o.expectFailure(ctx, t, used, "group", "create", name, "--accounts", s.Clusters[1].Account)
 				o.awaitOutput(ctx, t, `WRITE: ["ops"]`, "agent", "join", "--account", name, "--address", "127.0.0.1:9091")
-				o.awaitOutput(ctx, t, used, "account", "show", name)
+				o.awaitOutput(ctx, t, "does not match built-in account", "account", "show", name)
 				o.expectDeployTo(ctx, t, name, 0)
 
 				o.awaitOutput(ctx, t, "can now replace", "account", "allow-replacement", name)

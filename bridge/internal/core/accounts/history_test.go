@@ -85,7 +85,8 @@ func (h *history) checkNotAccepted(a *agentState, before, after *linkv1.Account)
 	if !proto.Equal(before, after) {
 		h.t.Errorf("a declaration that was not accepted changed the account to {%v}", after)
 	}
-	if a.verdict.IsWaiting && !h.hasReplaceableBuiltIn(a.declared.GetName()) {
+	name := a.declared.GetName()
+	if a.verdict.IsWaiting && !h.hasReplaceableBuiltIn(name) && !h.registry.IsReturned(name) {
 		h.t.Error("the agent waits, but there is no built-in account to move")
 	}
 }

@@ -25,7 +25,7 @@ func (s *Service) WaitingAgents() map[string][]Candidate {
 func (s *Service) findWaitingAgents(rejections []rejected.Account) map[string][]Candidate {
 	byAgent := map[string][]rejected.Account{}
 	for _, r := range rejections {
-		if r.LoadFailure == "" && s.index.IsReported(r.Name) && !s.IsInAgentConfiguration(r.Name) {
+		if r.LoadFailure == "" && s.opts.Registry.AwaitsHandover(r.Name) {
 			byAgent[r.Agent] = append(byAgent[r.Agent], r)
 		}
 	}
@@ -39,9 +39,14 @@ func (s *Service) findWaitingAgents(rejections []rejected.Account) map[string][]
 			if !isRejectedAgent(r, agent) {
 				continue
 			}
-			if len(agent.IssuerPatterns) == 0 || s.index.IsApproved(r.Name) {
-				waiting[r.Name] = append(waiting[r.Name], Candidate{Agent: agent, Identity: r.Identity})
+			if len(agent.IssuerPatterns) > 0 && !s.index.IsApproved(r.Name) {
+				continue
 			}
+			candidate := Candidate{Agent: agent, Identity: r.Identity}
+			if !r.IsWaiting {
+				candidate.Rejection = r.Reason
+			}
+			waiting[r.Name] = append(waiting[r.Name], candidate)
 		}
 	}
 	return waiting

@@ -37,6 +37,8 @@ type Candidate struct {
 	Agent store.Agent
 	// Identity is the subject of a waiting agent's identity.
 	Identity string
+	// Rejection is the reason why the agent would not get the account even after a handover, or "".
+	Rejection string
 	// Assign is the dynamic account that the agent would get. It is nil if the agent has the account's configuration.
 	Assign *linkv1.Assign
 }

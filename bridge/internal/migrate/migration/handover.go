@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -84,7 +85,20 @@ func (s *Service) compareStep(ctx context.Context, user User, scope Scope, step 
 	if c.IsBlocked() {
 		return step.markBlocked(c.Code(), c.Problem(), "remove the differences, or add "+c.ApproveFlag()), nil
 	}
+	if rejection := commonRejection(step.candidates); rejection != "" {
+		return step.markBlocked(reasoncode.DeclarationRejected, "the bridge rejects the agent: "+rejection,
+			"resolve that, and try again"), nil
+	}
 	return step, nil
+}
+
+// commonRejection returns a reason if no candidate is waiting, so that a handover could admit none.
+func commonRejection(candidates []handover.Candidate) string {
+	isWaiting := func(c handover.Candidate) bool { return c.Rejection == "" }
+	if len(candidates) == 0 || slices.ContainsFunc(candidates, isWaiting) {
+		return ""
+	}
+	return candidates[0].Rejection
 }
 
 // compareOwners also adds the inherited default namespace to the step's definition.

@@ -67,8 +67,6 @@ type PlanInput struct {
 	DynamicAccounts      map[string]ExistingAccount
 	AgentByStaticAccount map[string]string
 	FairleadAccountNames []string
-	// GroupNames lists the names of all groups.
-	GroupNames []string
 	// CachedAccounts lists the accounts that have rows in Clouddriver's cache.
 	CachedAccounts []string
 	// ReturnedAccounts holds the accounts that were returned to Clouddriver's built-in provider.
@@ -221,13 +219,6 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 	}
 	if agent, ok := f.AgentByStaticAccount[s.Name]; ok {
 		return f.planAgentAccount(s, agent)
-	}
-	if i := slices.IndexFunc(f.GroupNames, func(g string) bool {
-		return strings.EqualFold(g, s.Name)
-	}); i >= 0 && !exists {
-		return s.markBlocked(reasoncode.NameConflict,
-			fmt.Sprintf("the name is already used by group %q", f.GroupNames[i]),
-			"rename the account or the group")
 	}
 	s.origin = e.Origin
 	switch {

@@ -355,10 +355,3 @@ func TestPlan_FiltersAndSortsAccounts(t *testing.T) {
 		t.Error(diff)
 	}
 }
-
-func TestPlan_BlocksAccountWithGroupName(t *testing.T) {
-	steps := Plan(newPlanInput(func(f *PlanInput) { f.GroupNames = []string{"other", "A"} }))
-	if len(steps) != 1 || steps[0].Status != Blocked || !strings.Contains(steps[0].Problem, `group "A"`) {
-		t.Errorf("got %+v, want the account to be blocked by the group", steps)
-	}
-}

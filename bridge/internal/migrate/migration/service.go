@@ -58,8 +58,6 @@ type Options struct {
 	// OriginOf returns the origin (see scan.ListedAccount) of an account that Clouddriver also stores and that a scan
 	// selects. It returns "" for any other account.
 	OriginOf func(ctx context.Context, account string) (origin string, err error)
-	// GroupNames returns the names of all groups. It may be nil.
-	GroupNames func() []string
 	// ListClouddriverAccounts lists Clouddriver's own accounts.
 	ListClouddriverAccounts func(ctx context.Context) ([]*scan.Account, error)
 	// IsPluginActive reports whether the Clouddriver plugin calls this bridge, which it does only if the Armory Scale
@@ -110,7 +108,38 @@ func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Plan(f), nil
+	steps := Plan(f)
+	for i, step := range steps {
+		reason, err := s.checkNewName(ctx, step)
+		if err != nil {
+			return nil, err
+		}
+		if reason != "" {
+			steps[i] = step.markBlocked(reasoncode.NameConflict, reason, "resolve the conflict, and try again")
+		}
+	}
+	return steps, nil
+}
+
+// checkNewName returns the reason why the dynamic account that a step creates could not use its name, or "".
+func (s *Service) checkNewName(ctx context.Context, step Step) (reason string, err error) {
+	isCreated := step.intent == intentCreate || step.intent == intentStoreInactive
+	if step.Status != Ready || !isCreated {
+		return "", nil
+	}
+	if _, exists := s.opts.DynamicAccounts.Get(step.Name); exists {
+		return "", nil // An interrupted wave has created it.
+	}
+	req := dynamic.ChangeRequest{Source: step.source(), Origin: step.origin}
+	return s.opts.DynamicAccounts.CheckNewName(ctx, req, step.definition)
+}
+
+// source returns the source of the dynamic account that the step creates.
+func (s Step) source() string {
+	if s.origin != "" {
+		return scan.SourceAdoption
+	}
+	return sourceMigration
 }
 
 // loadPlanInput reads the inputs of a plan.
@@ -122,9 +151,6 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 		AgentByStaticAccount: map[string]string{},
 		ReturnedAccounts:     map[string]bool{},
 		WaveRecords:          map[string]store.WaveAccount{},
-	}
-	if s.opts.GroupNames != nil {
-		f.GroupNames = s.opts.GroupNames()
 	}
 	if scope.FromClouddriver {
 		if f.Scope.Entries, err = s.clouddriverEntries(ctx, scope); err != nil {
@@ -327,7 +353,7 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 }
 
 func (s *Service) applyIntent(ctx context.Context, user User, intent string, step Step) (store.DynamicAccount, error) {
-	req := dynamic.ChangeRequest{Actor: user.Name, Manager: user.ManagerPatterns, Source: sourceMigration,
+	req := dynamic.ChangeRequest{Actor: user.Name, Manager: user.ManagerPatterns, Source: step.source(),
 		Origin: step.origin}
 	if step.Comparison != nil {
 		req.Placement = step.Comparison.Placement
@@ -335,9 +361,7 @@ func (s *Service) applyIntent(ctx context.Context, user User, intent string, ste
 	if intent == intentActivate {
 		return s.opts.DynamicAccounts.Transition(ctx, req, step.Name, dynamic.Activate, "")
 	}
-	if step.origin != "" {
-		req.Source = scan.SourceAdoption
-	} else {
+	if step.origin == "" {
 		origin, err := s.opts.OriginOf(ctx, step.Name)
 		if err != nil {
 			return store.DynamicAccount{}, err

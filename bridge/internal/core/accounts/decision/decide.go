@@ -95,8 +95,12 @@ func checkNotReturned(d *decider) *Verdict {
 	if !d.name.IsReturned {
 		return nil
 	}
-	return reject(RuleReturned, `account %q was released to Clouddriver's built-in Kubernetes provider; run "fairlead account resume %s" to return it to its agent`,
+	verdict := reject(RuleReturned, `account %q was released to Clouddriver's built-in Kubernetes provider; run "fairlead account resume %s" to return it to its agent`,
 		d.declaration.Name, shell.Quote(d.declaration.Name))
+	if !d.declaresDynamic() {
+		verdict.Outcome = Waiting // The user has asked for this, and can hand the account over again.
+	}
+	return verdict
 }
 
 func checkAssignment(d *decider) *Verdict { return rejectFor(RuleAssignment, d.name.UnservableReason) }

@@ -3,6 +3,7 @@ package dynamic
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
@@ -32,6 +33,15 @@ func (s *Service) decideName(ctx context.Context, req ChangeRequest, d Definitio
 		return false, fmt.Errorf("%s%.0w", verdict.Reason, ErrStaticAccount)
 	}
 	return false, fmt.Errorf("%s%.0w", verdict.Reason, ErrNameInUse)
+}
+
+// CheckNewName returns the reason why Add would reject a definition because of its name, or "". It stores nothing.
+func (s *Service) CheckNewName(ctx context.Context, req ChangeRequest, d Definition) (reason string, err error) {
+	_, err = s.decideName(ctx, req, d, nil)
+	if errors.Is(err, ErrNameInUse) || errors.Is(err, ErrStaticAccount) {
+		return err.Error(), nil
+	}
+	return "", err
 }
 
 // sourceOf returns the entrance of a new account.
