@@ -194,3 +194,18 @@ func TestHandover_AdoptWithoutOperatorRoleIsDenied(t *testing.T) {
 		t.Errorf("the command offers to roll back or resume, although nothing has moved:\n%s", out)
 	}
 }
+
+func TestHandover_PlanBlocksRejectedAgentUntilItWaits(t *testing.T) {
+	t.Parallel()
+	f, _ := newHandoverFixture(t)
+	f.db.Exec(t, `INSERT INTO fairlead_group VALUES ('PROD', '{"name":"PROD","accounts":["shop-*"]}', 'ada', 1)`)
+	f.awaitOutput("group list", "PROD")
+	f.ConnectAgent(bridgetest.NewHello("hub"))
+	f.awaitOutput("adopt", `"prod" is already used by group "PROD"`) // It would move with its kubeconfig.
+
+	f.ConnectWaitingAgent("own", matchingProd())
+	f.awaitOutput("adopt", `the bridge rejects the agent: name: "prod" is already used by group "PROD"`)
+
+	f.expectOutput(0, "group delete PROD --yes")
+	f.awaitOutput("adopt", "prod ready in Clouddriver's configuration agent own")
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
+	"github.com/fairlead/fairlead/internal/inheritance"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -98,5 +99,25 @@ func testArmoryPause(t *testing.T, d *storetest.DB) {
 	declare(t, r, operatorAgent, "later")
 	if reason := r.PauseReason("later"); reason != "" {
 		t.Errorf("an account is paused although the Armory plugin is disabled: %s", reason)
+	}
+}
+
+func TestRetention_KeepsInheritedLimits(t *testing.T) {
+	t.Parallel()
+	r := newIdleRegistry(t, storetest.Migrated(t), "b", accounts.Options{DisconnectedRetention: time.Hour})
+	for name, c := range map[string]struct {
+		inherited *linkv1.Account
+		want      time.Duration
+	}{
+		"roles":       {&linkv1.Account{RequiredGroupMembership: []string{"ops"}}, 0},
+		"namespaces":  {&linkv1.Account{Namespaces: []string{"shop"}}, 0},
+		"environment": {&linkv1.Account{Environment: "production"}, time.Hour},
+		"new":         {nil, time.Hour},
+	} {
+		mustDeclare(t, r, operatorAgent,
+			&linkv1.Account{Name: name, UnsetSettings: inheritance.Names(), Inherited: c.inherited})
+		if got := r.Retention(name); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
 	}
 }

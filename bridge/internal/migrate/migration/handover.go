@@ -86,6 +86,7 @@ func (s *Service) compareStep(ctx context.Context, user User, scope Scope, step 
 		return step.markBlocked(c.Code(), c.Problem(), "remove the differences, or add "+c.ApproveFlag()), nil
 	}
 	if rejection := commonRejection(step.candidates); rejection != "" {
+		step.Comparison = nil // A client shows a comparison instead of the step's problem.
 		return step.markBlocked(reasoncode.DeclarationRejected, "the bridge rejects the agent: "+rejection,
 			"resolve that, and try again"), nil
 	}

@@ -2,7 +2,10 @@ package rejected_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -53,4 +56,27 @@ func TestTracker_DropsDeadBridgeAndKeepsStartTime(t *testing.T) {
 	}
 	two.OnSessionClosed("s2")
 	must.Eventually(t, time.Minute, "no rejections are left", func() bool { return len(two.List()) == 0 })
+}
+
+func TestTracker_SharesEveryWaitingAccount(t *testing.T) {
+	s := storetest.Migrated(t).Open(t)
+	one, _ := startTracker(t, s, "one")
+	two, _ := startTracker(t, s, "two")
+	blockers := []string{"access", "namespaces"}
+	var declared []rejected.Account
+	for i := range 150 {
+		declared = append(declared,
+			rejected.Account{Name: fmt.Sprint("prod-", i), Reason: "why", IsWaiting: true, Blockers: blockers},
+			rejected.Account{Name: fmt.Sprint("typo-", i), Reason: "why"})
+	}
+	one.SetRejections("s1", "token a", "agent-1", declared)
+	must.Eventually(t, time.Minute, "the other bridge lists 150 waiting and 100 rejected accounts",
+		func() bool { return len(two.List()) == 250 })
+
+	for _, a := range two.List() {
+		isWaiting := strings.HasPrefix(a.Name, "prod-")
+		if a.IsWaiting != isWaiting || slices.Equal(a.Blockers, blockers) != isWaiting {
+			t.Errorf("got %+v", a)
+		}
+	}
 }
