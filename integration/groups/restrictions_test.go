@@ -88,7 +88,7 @@ func (s *fixture) testRestrictions(t *testing.T) {
 	for _, c := range []struct{ kind, namespace, wantError string }{
 		{"ConfigMap", "kube-system", "wrongNamespace"},
 		{"ConfigMap", "staging", "wrongNamespace"},
-		{"Secret", "team", restrictedPrefix + s.accounts[2] + `: kind "secret" is not allowed`},
+		{"Secret", "team", ""}, // omitKinds limits only caching.
 		{"ConfigMap", "team", ""},
 	} {
 		t.Run(c.kind+" in "+c.namespace, func(t *testing.T) {

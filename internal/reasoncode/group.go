@@ -54,7 +54,7 @@ const (
 	PlanningFailed Code = "PlanningFailed"
 	// SubstitutionFailed means that a placeholder is invalid or has no value.
 	SubstitutionFailed Code = "SubstitutionFailed"
-	// OutOfScope means that the member does not allow the namespace or kind.
+	// OutOfScope means that the member does not allow the namespace.
 	OutOfScope Code = "OutOfScope"
 	// VersionConflict means that a versioned resource needs a new version, which the next deploy creates.
 	VersionConflict Code = "VersionConflict"
@@ -170,7 +170,7 @@ const (
 	NoMembers Code = "NoMembers"
 	// NoCommonRole means that no role has permission on every member.
 	NoCommonRole Code = "NoCommonRole"
-	// NoCommonScope means that the members have no namespace or no kind in common.
+	// NoCommonScope means that the members have no namespace in common.
 	NoCommonScope Code = "NoCommonScope"
 	// UnmatchedSelector means that a wave or an override matches no member.
 	UnmatchedSelector Code = "UnmatchedSelector"

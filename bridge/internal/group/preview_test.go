@@ -49,7 +49,8 @@ func TestDiffGroup_RejectsInvalidManifests(t *testing.T) {
 
 func TestDiffGroup_ReadsNothingOutsideRestrictions(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.accounts[0].Declaration.OmitNamespaces, w.accounts[1].Declaration.OmitKinds = []string{"n"}, []string{"cm"}
+		w.accounts[0].Declaration.OmitNamespaces = []string{"n"}
+		w.accounts[1].Declaration.Namespaces = []string{"other"}
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if member != "shop-02" {
 				t.Errorf("%s got %v", member, op)
@@ -57,8 +58,7 @@ func TestDiffGroup_ReadsNothingOutsideRestrictions(t *testing.T) {
 			return nil, "", nil
 		}
 		report := w.preview(t, configMap("a", "1"))
-		expectText(t, strings.Join(report.Summary(), "\n"), `namespace "n" is not allowed`,
-			`kind "configMap" is not allowed`, "1 cluster: created (shop-02)")
+		expectText(t, strings.Join(report.Summary(), "\n"), `namespace "n" is not allowed`, "1 cluster: created (shop-02)")
 	})
 }
 

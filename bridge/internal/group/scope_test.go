@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/kubectl"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -42,14 +41,14 @@ func TestGroupDefinition_AllowsOnlyWhatEveryMemberAllows(t *testing.T) {
 		"no restrictions": {[]*linkv1.Account{{}, {}}, &linkv1.Account{}},
 		"an empty list allows everything": {
 			[]*linkv1.Account{{}, {Namespaces: list("shop"), Kinds: list("job")}, {}},
-			&linkv1.Account{Namespaces: list("shop"), Kinds: list("job")},
+			&linkv1.Account{Namespaces: list("shop")},
 		},
 		"identical members": {
 			[]*linkv1.Account{
 				{Namespaces: list("shop"), OmitKinds: list("secret")},
 				{Namespaces: list("shop"), OmitKinds: list("secret")},
 			},
-			&linkv1.Account{Namespaces: list("shop"), OmitKinds: list("secret")},
+			&linkv1.Account{Namespaces: list("shop")},
 		},
 		"allow lists are intersected": {
 			[]*linkv1.Account{{Namespaces: list("shop web cart")}, {Namespaces: list("cart db shop")}},
@@ -60,21 +59,18 @@ func TestGroupDefinition_AllowsOnlyWhatEveryMemberAllows(t *testing.T) {
 				{OmitNamespaces: list("web db"), OmitKinds: list("Secret")},
 				{OmitNamespaces: list("db cart"), OmitKinds: list("secrets cm")},
 			},
-			&linkv1.Account{OmitNamespaces: list("cart db web"), OmitKinds: list("configMap secret")},
+			&linkv1.Account{OmitNamespaces: list("cart db web")},
 		},
 		"an allow list and an omit list are never both set": {
 			[]*linkv1.Account{
 				{OmitNamespaces: list("db"), Kinds: list("secret job CronTab.example.com")},
 				{Namespaces: list("db shop"), OmitKinds: list("SECRET crontab")},
 			},
-			&linkv1.Account{Namespaces: list("shop"), Kinds: list("job")},
+			&linkv1.Account{Namespaces: list("shop")},
 		},
-		"kinds match by alias, case and API group": {
-			[]*linkv1.Account{
-				{Kinds: list("deploy CronTab.example.com Service.serving.knative.dev")},
-				{Kinds: list("Deployment.apps crontab.EXAMPLE.com service")},
-			},
-			&linkv1.Account{Kinds: list("CronTab.example.com deployment")},
+		"members need no kind in common": {
+			[]*linkv1.Account{{Kinds: list("job")}, {Kinds: list("service")}, {OmitKinds: list("job")}},
+			&linkv1.Account{},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -105,13 +101,10 @@ func TestGroupDefinition_HiddenWhenNothingIsAllowed(t *testing.T) {
 	a, b := []string{"a"}, []string{"b"}
 	for _, c := range []struct {
 		first, second *linkv1.Account
-		noun          string
 	}{
-		{&linkv1.Account{Namespaces: a}, &linkv1.Account{Namespaces: b}, "namespace"},
-		{&linkv1.Account{Namespaces: a}, &linkv1.Account{OmitNamespaces: a}, "namespace"},
-		{&linkv1.Account{OmitNamespaces: a}, &linkv1.Account{Namespaces: a}, "namespace"},
-		{&linkv1.Account{Kinds: a}, &linkv1.Account{Kinds: b}, "kind"},
-		{&linkv1.Account{Kinds: a}, &linkv1.Account{OmitKinds: a}, "kind"},
+		{&linkv1.Account{Namespaces: a}, &linkv1.Account{Namespaces: b}},
+		{&linkv1.Account{Namespaces: a}, &linkv1.Account{OmitNamespaces: a}},
+		{&linkv1.Account{OmitNamespaces: a}, &linkv1.Account{Namespaces: a}},
 	} {
 		w := newFixture(3)
 		w.restrict(0, c.first)
@@ -122,7 +115,7 @@ func TestGroupDefinition_HiddenWhenNothingIsAllowed(t *testing.T) {
 		if _, found := dispatcherOf(g).Find(t.Context(), "shops"); found || len(accounts) != 3 {
 			t.Errorf("%v and %v: the group is not hidden", c.first, c.second)
 		}
-		want := fmt.Sprintf(`group "shops": account "shop-01" has no %s in common with the other members`, c.noun)
+		want := `group "shops": account "shop-01" has no namespace in common with the other members`
 		if got := strings.Join(g.Directory.Problems(), "\n"); !strings.Contains(got, want) {
 			t.Errorf("problems = %q, want %q", got, want)
 		}
@@ -130,10 +123,7 @@ func TestGroupDefinition_HiddenWhenNothingIsAllowed(t *testing.T) {
 }
 
 func TestChange_EnforcesMemberRestrictions(t *testing.T) {
-	const (
-		badNamespace = `namespace "kube-system" is not allowed`
-		badKind      = `kind "secret" is not allowed`
-	)
+	const badNamespace = `namespace "kube-system" is not allowed`
 	allowed, system := manifestJSON("v1", "ConfigMap", "shop"), manifestJSON("v1", "ConfigMap", "kube-system")
 	secret := manifestJSON("v1", "Secret", "shop")
 	listOf := func(kind, item string) string {
@@ -143,30 +133,26 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 	cases := []struct{ name, args, stdin, want string }{
 		{"allowed", applyArgs, allowed, ""},
 		{"no namespace", applyArgs, manifestJSON("v1", "ConfigMap", ""), ""},
-		{"same kind name in another group", applyArgs, manifestJSON("example.com/v1", "Secret", "shop"), ""},
 		{"allowed list", applyArgs, listOf("List", allowed), ""},
 		{"allowed scale", "-n shop scale deployment/a --replicas=1", "", ""},
 		{"apply namespace", applyArgs, system, badNamespace},
-		{"apply kind", applyArgs, secret, badKind},
-		{"custom kind", applyArgs, manifestJSON("example.com/v1", "CronTab", "shop"), `"CronTab.example.com" is not`},
+		{"uncached kind", applyArgs, secret, ""},
+		{"uncached custom kind", applyArgs, manifestJSON("example.com/v1", "CronTab", "shop"), ""},
 		{"namespace flag", "-n kube-system " + applyArgs, manifestJSON("v1", "ConfigMap", ""), badNamespace},
 		{"second JSON document", applyArgs, allowed + system, badNamespace},
-		{"second YAML document", applyArgs, "kind: ConfigMap\n---\n---\nkind: Secret\n", badKind},
+		{"second YAML document", applyArgs, "kind: ConfigMap\n---\n---\n" + system, badNamespace},
 		{"nested list", applyArgs, listOf("List", listOf("List", system)), badNamespace},
-		{"typed list", applyArgs, listOf("SecretList", `{"metadata":{"name":"a"}}`), badKind},
-		{"list item without an API version", applyArgs,
-			`{"apiVersion":"example.com/v1","kind":"List","items":[{"kind":"Secret"}]}`, badKind},
+		{"typed list", applyArgs, listOf("SecretList", `{"metadata":{"namespace":"kube-system"}}`), badNamespace},
 		{"field names are case-sensitive", applyArgs,
 			`{"kind":"ConfigMap","metadata":{"namespace":"kube-system","Namespace":"shop"}}`, badNamespace},
 		{"invalid manifest", applyArgs, `{"kind":`, "a manifest is not a valid JSON or YAML object"},
 		{"manifest without a kind", applyArgs, `{"metadata":{"name":"a"}}`, "a manifest has no kind"},
 		{"create", "create -o json -f -", system, badNamespace},
-		{"replace", "replace -o json -f -", secret, badKind},
-		{"delete", "-n shop delete secret/a", "", badKind},
-		{"versioned kind", "-n shop delete secrets.v1. a", "", badKind},
+		{"replace", "replace -o json -f -", system, badNamespace},
+		{"delete", "-n kube-system delete secret/a", "", badNamespace},
 		{"delete by selector", "-n kube-system delete configMap -l a=b", "", badNamespace},
 		{"scale", "-n kube-system scale deployment/a --replicas=1", "", badNamespace},
-		{"patch", "-n shop patch secret a --type merge --patch {}", "", badKind},
+		{"patch", "-n kube-system patch secret a --type merge --patch {}", "", badNamespace},
 		{"undo", "-n kube-system rollout undo deployment/a --to-revision=1", "", badNamespace},
 		{"pause", "-n kube-system rollout pause deployment/a", "", badNamespace},
 		{"resume", "-n kube-system rollout resume deployment/a", "", badNamespace},
@@ -248,11 +234,11 @@ func TestChange_ResumeUsesCurrentRestrictions(t *testing.T) {
 		w := newFixture(30)
 		op := applyConfigMapOp("a", "1")
 		resume := w.crashDuring(t, op, "shop-02")
-		w.restrict(29, &linkv1.Account{OmitKinds: []string{"configMap"}})
+		w.restrict(29, &linkv1.Account{OmitNamespaces: []string{"n"}})
 		w.addMember() // A new member is not part of the rollout.
 		_, problem := w.resumeCommand(t, op, resume)
 		if slices.Contains(w.changed, "shop-29") || slices.Contains(w.changed, "shop-30") ||
-			!strings.Contains(problem, `shop-29: kind "configMap" is not allowed`) {
+			!strings.Contains(problem, `shop-29: namespace "n" is not allowed`) {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
 	})
@@ -277,12 +263,11 @@ func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 				ProblemCode: reasoncode.OutOfScope,
 				Problem:     `namespace "kube-system" is not allowed by the account's namespaces or omitNamespaces`},
 			{Key: "configmap/shop/a", Missing: true},
-			{Key: "secret/shop/a", ProblemCode: reasoncode.OutOfScope,
-				Problem: `kind "secret" is not allowed by the account's kinds or omitKinds`},
+			{Key: "secret/shop/a", Missing: true},
 		}}}
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			text := strings.ToLower(op.String())
-			if member == "shop-01" && (strings.Contains(text, "kube-system") || strings.Contains(text, "secret")) {
+			if member == "shop-01" && strings.Contains(text, "kube-system") {
 				t.Errorf("the member received a request that it does not allow: %s", op)
 			}
 			return nil, "", nil
@@ -295,55 +280,14 @@ func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 				t.Errorf("dry run %t (-want +got):\n%s", dryRun, diff)
 			}
 		}
-		if got := w.clusters["shop-01"].writes; !slices.Equal(got, []string{"create configmap/shop/a"}) {
-			t.Errorf("got the writes %v, want only the allowed ConfigMap", got)
+		got := slices.Sorted(slices.Values(w.clusters["shop-01"].writes))
+		if !slices.Equal(got, []string{"create configmap/shop/a", "create secret/shop/a"}) {
+			t.Errorf("got the writes %v, want only those in the allowed namespace", got)
 		}
 	})
 }
 
-func TestValidateScope_CoversEverySpellingOfKind(t *testing.T) {
-	const cronTabs = "crontab CRONTABS crontabs.example.com crontabs.v1.example.com CronTab.v1beta2.example.com " +
-		"crontabs.exam crontabs..example.com crontabs.v1. ct ct.example.com"
-	for _, c := range []struct{ kinds, omitKinds, rejected, allowed string }{
-		{"", "secret", "secrets.v1. Secret.v1. SECRETS secret. secrets..", "cm cm.v1. secrets.example.com ct"},
-		{"", "secrets.v1.", "secret", "configMap"},
-		{"", "deployment", "deployments.v1.apps deploy.v1.apps deploy.app deployments.a deployments.v1.", "rs"},
-		{"", "statefulSet cronJob ingress", "sts cj ing ing.networking ingresses.v1.networking.k8s.io", "job"},
-		{"", "sts quota ep", "statefulSet resourceQuota resourcequotas.v1. endpoints", "statefulsets.apps.kruise.io"},
-		{"", "PriorityClass csiDriver lease", "pc priorityclasses csidrivers leases.v1.coordination.k8s.io", "no"},
-		{"", "event", "ev events.events.k8s.io events.v1.events.k8s.io", "pod"},
-		{"", "CronTab.example.com", cronTabs, "sts Widget.example.com widgets.v1.example.com ct.example.org"},
-		{"", "crontabs.v1.example.com", cronTabs, "secret Widget.example.com"},
-		{"", "crontabs", cronTabs, "secret Widget.example.com"},
-		{"", "Service.apps.example.com", "services.apps ksvc", "service svc services.v1."},
-		{"", "Job.batch.example.com Quota.example.com", "jobs.batch.ex quota", "job jobs.batch resourceQuota"},
-		{"statefulSet service", "", "secrets.v1. ct services.apps sts.apps.kruise.io", "sts statefulsets.v1.apps svc"},
-	} {
-		w := newFixture(1)
-		w.restrict(0, &linkv1.Account{Kinds: strings.Fields(c.kinds), OmitKinds: strings.Fields(c.omitKinds)})
-		w.accounts[0].ClusterInfo = &linkv1.Facts{CustomResources: []*linkv1.CustomResource{
-			{KubernetesKind: "CronTab.example.com"}, {KubernetesKind: "Widget.example.com"},
-		}}
-		g := w.groups()
-		for kind := range strings.FieldsSeq(c.rejected + " " + c.allowed) {
-			for _, command := range []string{"delete %s a", "delete %s/a", "delete %s,%[1]s -l a=b",
-				"patch %s a --type merge --patch {}", "scale %s/a --replicas=1", "rollout restart %s/a"} {
-				command = fmt.Sprintf(command, kind)
-				op, _, err := kubectl.Parse(strings.Fields(command), nil)
-				must.NoError(t, err)
-				p, err := plan.New([]*linkv1.Operation{op}, "", nil)
-				must.NoError(t, err)
-				err = g.Directory.ValidateScope(t.Context(), "shop-00", p)
-				if (err == nil) != slices.Contains(strings.Fields(c.allowed), kind) {
-					t.Errorf("kinds %q, omitKinds %q: %s: got error %v", c.kinds, c.omitKinds, command, err)
-					break
-				}
-			}
-		}
-	}
-}
-
-// The scope check sees one kind for each step, so a command must not be able to name a second kind.
+// A plan has one kind for each step, so a command must not be able to name a second kind.
 func TestChange_CannotNameSeveralKinds(t *testing.T) {
 	for _, target := range []string{"cm,secret a", "cm,secret/a", "cm/a secret/a", "cm secret/a", "cm/a,secret/a"} {
 		for _, verb := range []string{"delete", "patch --patch {}", "scale --replicas=1", "rollout restart"} {

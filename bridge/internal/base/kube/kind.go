@@ -51,10 +51,6 @@ type builtinKind struct {
 	groups []string
 }
 
-func (b builtinKind) hasGroupPrefix(prefix string) bool {
-	return slices.ContainsFunc(b.groups, func(group string) bool { return strings.HasPrefix(group, prefix) })
-}
-
 // builtinKindsByName is indexed by singular, plural and short name, in lowercase.
 var builtinKindsByName = func() map[string]builtinKind {
 	index := map[string]builtinKind{}
@@ -99,32 +95,6 @@ func (k KindName) IsBuiltin() bool {
 func (k KindName) Is(kind string) bool {
 	name, group, _ := strings.Cut(strings.ToLower(kind), ".")
 	return (k.name == name || k.name == Plural(name)) && (k.group == "" || k.group == group || k.qualifier == group)
-}
-
-// MayBe reports whether k can resolve to the kind of an omitKinds entry. An entry without an API group covers its name
-// in every group, unless Clouddriver has a built-in type for it. MayBe does not know the short names of custom kinds.
-func (k KindName) MayBe(entry KindName) bool {
-	builtin := builtinKindsByName[k.name]
-	switch {
-	case entry.IsBuiltin() && builtinKindsByName[entry.name].name == builtin.name &&
-		builtin.hasGroupPrefix(k.group):
-		return true
-	case entry.nativeType() != "":
-		return false
-	case k.nativeType() != "" && (k.name == builtin.name || k.name == Plural(builtin.name)):
-		// The full name of a built-in kind takes precedence over a custom kind. The entry may abbreviate its group.
-		return builtinKindsByName[entry.name].name == builtin.name && builtin.hasGroupPrefix(entry.group)
-	}
-	return (k.name == entry.name || k.name == Plural(entry.name) || Plural(k.name) == entry.name) &&
-		k.MayShareGroup(entry)
-}
-
-// MayShareGroup reports whether both names can resolve to kinds of the same API group.
-func (k KindName) MayShareGroup(other KindName) bool {
-	// The version of a custom kind can be any word.
-	_, afterVersion, hasVersion := strings.Cut(k.qualifier, ".")
-	return strings.HasPrefix(other.group, k.group) || strings.HasPrefix(k.group, other.group) ||
-		strings.HasPrefix(other.qualifier, k.qualifier) || hasVersion && strings.HasPrefix(other.group, afterVersion)
 }
 
 // nativeType returns Clouddriver's built-in type for k, or "". Clouddriver treats the Event of events.k8s.io as a

@@ -56,8 +56,6 @@ func groupAccount(r *groupspec.Spec, members []call.Account, access commonAccess
 			Permissions:      access.permissions,
 			Namespaces:       allowed.namespaces,
 			OmitNamespaces:   allowed.omitNamespaces,
-			Kinds:            allowed.kinds,
-			OmitKinds:        allowed.omitKinds,
 			CustomResources: mergeCustomResources(members,
 				func(a call.Account) []*linkv1.CustomResource { return a.Declaration.GetCustomResources() }),
 		},

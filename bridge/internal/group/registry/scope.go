@@ -15,69 +15,48 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// scope is the set of namespaces and kinds that an account allows. As in Clouddriver, an empty allow list allows
-// everything that is not omitted.
+// scope is the set of namespaces that an account allows. As in Clouddriver, an empty allow list allows everything that
+// is not omitted. An account's kinds and omitKinds are not part of its scope, because they limit only caching.
 type scope struct {
 	namespaces, omitNamespaces []string
-	// kinds and omitKinds are normalized by kube.NormalizeKind.
-	kinds, omitKinds []string
 }
 
 func accountScope(a *linkv1.Account) scope {
-	return scope{
-		namespaces:     a.GetNamespaces(),
-		omitNamespaces: a.GetOmitNamespaces(),
-		kinds:          normalizeKinds(a.GetKinds()),
-		omitKinds:      normalizeKinds(a.GetOmitKinds()),
-	}
+	return scope{namespaces: a.GetNamespaces(), omitNamespaces: a.GetOmitNamespaces()}
 }
 
-// commonScope returns the scope that every member allows. If the members have no namespace or no kind in common, it
-// returns a problem instead. Such a group must be hidden from Clouddriver, which treats an empty allow list as
-// unrestricted.
+// commonScope returns the scope that every member allows. If the members have no namespace in common, it returns a
+// problem instead. Such a group must be hidden from Clouddriver, which treats an empty allow list as unrestricted.
 //
-// The result never has both an allow list and the corresponding omit list, because Clouddriver rejects such an account.
+// The result never has both an allow list and an omit list, because Clouddriver rejects such an account.
 func commonScope(members []call.Account) (common scope, problem string) {
-	const format = "account %q has no %s in common with the other members; change its %s, or exclude it from the group"
 	for i, member := range members {
 		if i > 0 && sameScope(members[i-1].Declaration, member.Declaration) {
 			continue // Skip duplicates for speed: this runs for every command, and most members have the same scope.
 		}
-		memberScope, name := accountScope(member.Declaration), member.Declaration.GetName()
-		namespaces, kinds := common.namespaces, common.kinds
+		memberScope := accountScope(member.Declaration)
+		namespaces := common.namespaces
 		if len(namespaces) == 0 {
 			namespaces = memberScope.namespaces
 		}
-		if len(kinds) == 0 {
-			kinds = memberScope.kinds
+		if len(namespaces) == 0 {
+			common.omitNamespaces = union(common.omitNamespaces, memberScope.omitNamespaces, strings.Compare)
+			continue
 		}
-		next := scope{
-			namespaces: filterAllowed(namespaces, common.allowsNamespace, memberScope.allowsNamespace),
-			kinds:      filterAllowed(kinds, common.allowsKind, memberScope.allowsKind),
+
+		common = scope{namespaces: filterAllowed(namespaces, common.allowsNamespace, memberScope.allowsNamespace)}
+		if len(common.namespaces) == 0 {
+			return scope{}, fmt.Sprintf("account %q has no namespace in common with the other members; change its "+
+				"namespaces or omitNamespaces, or exclude it from the group", member.Declaration.GetName())
 		}
-		switch {
-		case len(namespaces) == 0:
-			next.omitNamespaces = union(common.omitNamespaces, memberScope.omitNamespaces, strings.Compare)
-		case len(next.namespaces) == 0:
-			return scope{}, fmt.Sprintf(format, name, "namespace", "namespaces or omitNamespaces")
-		}
-		switch {
-		case len(kinds) == 0:
-			next.omitKinds = union(common.omitKinds, memberScope.omitKinds, compareKinds)
-		case len(next.kinds) == 0:
-			return scope{}, fmt.Sprintf(format, name, "kind", "kinds or omitKinds")
-		}
-		common = next
 	}
 	common.namespaces = union(common.namespaces, nil, strings.Compare)
-	common.kinds = union(common.kinds, nil, compareKinds)
 	return common, ""
 }
 
 func sameScope(a, b *linkv1.Account) bool {
 	return slices.Equal(a.GetNamespaces(), b.GetNamespaces()) &&
-		slices.Equal(a.GetOmitNamespaces(), b.GetOmitNamespaces()) &&
-		slices.Equal(a.GetKinds(), b.GetKinds()) && slices.Equal(a.GetOmitKinds(), b.GetOmitKinds())
+		slices.Equal(a.GetOmitNamespaces(), b.GetOmitNamespaces())
 }
 
 // filterAllowed returns the values that both functions allow.
@@ -93,7 +72,7 @@ func union(a, b []string, compare func(a, b string) int) []string {
 }
 
 func (s scope) isUnrestricted() bool {
-	return len(s.namespaces)+len(s.omitNamespaces)+len(s.kinds)+len(s.omitKinds) == 0
+	return len(s.namespaces)+len(s.omitNamespaces) == 0
 }
 
 func (s scope) allowsNamespace(namespace string) bool {
@@ -101,59 +80,14 @@ func (s scope) allowsNamespace(namespace string) bool {
 		!slices.Contains(s.omitNamespaces, namespace)
 }
 
-// allowsKind reports whether the scope allows a kind. An omitKinds entry covers every spelling that could refer to it.
-func (s scope) allowsKind(kind string) bool {
-	normalized, name := kube.NormalizeKind(kind), kube.ParseKindName(kind)
-	isEqual := func(entry string) bool { return strings.EqualFold(entry, normalized) }
-	return (len(s.kinds) == 0 || slices.ContainsFunc(s.kinds, isEqual)) &&
-		!slices.ContainsFunc(s.omitKinds, func(entry string) bool {
-			return isEqual(entry) || name.MayBe(kube.ParseKindName(entry))
-		})
-}
-
-// validateKind returns an error unless the scope of an account certainly allows the kind of a step.
-func (s scope) validateKind(step plan.Step, account call.Account) error {
-	if !s.allowsKind(step.Ref.Kind) {
-		return fmt.Errorf("kind %.253q is not allowed by the account's kinds or omitKinds", kube.NormalizeKind(step.Ref.Kind))
-	}
-	// A manifest has the exact kind. A step without an operation restores an object that has passed this check.
-	name := kube.ParseKindName(step.Ref.Kind)
-	isThisKind := func(r *linkv1.CustomResource) bool { return name.Is(r.GetKubernetesKind()) }
-	if step.Manifest != nil || step.IsRecreate || step.Op == nil || name.IsBuiltin() ||
-		slices.ContainsFunc(account.ClusterInfo.GetCustomResources(), isThisKind) ||
-		slices.ContainsFunc(account.Declaration.GetCustomResources(), isThisKind) {
-		return nil
-	}
-	// Only the cluster can resolve this name. It may be the short name of an omitted custom kind, or a custom kind that
-	// looks like a listed built-in kind, as "services.apps" does.
-	if len(s.kinds) > 0 && step.Ref.IsNativeKind() || slices.ContainsFunc(s.omitKinds, func(entry string) bool {
-		omitted := kube.ParseKindName(entry)
-		return !omitted.IsBuiltin() && name.MayShareGroup(omitted)
-	}) {
-		return fmt.Errorf("cannot check the unknown kind %.253q against the account's kinds or omitKinds; use the form "+
-			"KIND.GROUP, and add the kind to the account's customResources if the agent cannot list CRDs", step.Ref.Kind)
-	}
-	return nil
-}
-
-func compareKinds(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) }
-
-func normalizeKinds(kinds []string) (normalized []string) {
-	for _, kind := range kinds {
-		normalized = append(normalized, kube.NormalizeKind(kind))
-	}
-	return normalized
-}
-
 // ValidateScope returns an error unless the current definition of a member allows every step of a plan.
 //
-// The bridge cannot rely on Clouddriver for this check. Clouddriver validates only namespaces
-// (KubernetesValidationUtil, 2026.2), its copy of the group's definition can be out of date, and it is not involved in
-// a sync.
+// The bridge cannot rely on Clouddriver for this check. Clouddriver's copy of the group's definition can be out of
+// date, and Clouddriver is not involved in a sync.
 func (d *Directory) ValidateScope(ctx context.Context, member string, p *plan.Plan) error {
 	account, found := d.Accounts.Find(ctx, member)
 	if !found {
-		return errors.New("cannot check the account's namespace and kind restrictions: account not found")
+		return errors.New("cannot check the account's namespace restrictions: account not found")
 	}
 	allowed := accountScope(account.Declaration)
 	if allowed.isUnrestricted() {
@@ -170,11 +104,6 @@ func (d *Directory) ValidateScope(ctx context.Context, member string, p *plan.Pl
 		// it goes to the default namespace of the member's kubeconfig.
 		if namespace := step.Ref.Namespace; namespace != "" && !allowed.allowsNamespace(namespace) {
 			return fmt.Errorf("namespace %.63q is not allowed by the account's namespaces or omitNamespaces", namespace)
-		}
-		// Allow traffic patches of any kind. Clouddriver patches the pods of a workload that it enables or disables,
-		// even if the account does not allow pods.
-		if err := allowed.validateKind(step, account); err != nil && !step.IsTrafficPatch {
-			return err
 		}
 	}
 	return nil

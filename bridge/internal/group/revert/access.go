@@ -34,7 +34,7 @@ func (r *memberReverter) accessProblem(ctx context.Context, c rollback.Change) r
 func (r *rollbackRun) validateScope(ctx context.Context, member string, changes ...rollback.Change) error {
 	var p plan.Plan
 	for _, c := range changes {
-		p.Steps = append(p.Steps, plan.Step{Ref: c.Ref, IsTrafficPatch: c.Intent.IsTrafficPatch})
+		p.Steps = append(p.Steps, plan.Step{Ref: c.Ref})
 	}
 	return r.Directory.ValidateScope(ctx, member, &p)
 }
