@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,8 @@ type Client struct {
 	namespace string
 	// noRequestTimeout disables the per-request timeout.
 	noRequestTimeout bool
+	// wrapTransport is nil unless WrapTransport was called.
+	wrapTransport func(http.RoundTripper) http.RoundTripper
 
 	mu           sync.Mutex
 	warnings     []string
@@ -79,6 +82,11 @@ func (c *Client) EnableReadRetries() { c.transport.RetryReads = true }
 // EnableDryRun makes all later mutating requests server-side dry runs.
 func (c *Client) EnableDryRun() { c.transport.DryRun = true }
 
+// WrapTransport adds a layer to all later requests.
+func (c *Client) WrapTransport(wrap func(http.RoundTripper) http.RoundTripper) {
+	c.wrapTransport = wrap
+}
+
 // SetCaller attributes all later requests to the Spinnaker user who requested the operation. See
 // transport.Transport.SetCaller.
 func (c *Client) SetCaller(caller *linkv1.Caller, impersonation config.Impersonation) error {
@@ -122,6 +130,9 @@ func (c *Client) HandleWarningHeader(code int, _ string, text string) {
 // ToRESTConfig returns a new configuration, which the caller may modify.
 func (c *Client) ToRESTConfig() (*rest.Config, error) {
 	config := c.cluster.connection.restConfig(c.transport)
+	if c.wrapTransport != nil {
+		config.Transport = c.wrapTransport(c.transport)
+	}
 	config.WarningHandler = c
 	if !c.noRequestTimeout {
 		config.Timeout = c.cluster.connection.requestTimeout

@@ -38,6 +38,7 @@ type Executor struct {
 	serverSideApply config.ServerSideApply
 	impersonation   config.Impersonation
 	cacheFields     cachefields.Mode
+	keySecret       string
 	// podWaitTimeout is how long a logs operation waits for a workload to have a pod. Tests extend it.
 	podWaitTimeout time.Duration
 	// diagnoseTimeout limits the reads that explain why a workload is not healthy. Tests change it.
@@ -57,6 +58,8 @@ type Options struct {
 	Impersonation config.Impersonation
 	// CacheFields selects the fields of the lists with which Clouddriver fills its cache in polling mode.
 	CacheFields cachefields.Mode
+	// KeySecret is the name of the Secret that stores the agent's private key, or empty.
+	KeySecret string
 }
 
 // New returns an executor for c.
@@ -72,6 +75,7 @@ func New(c *cluster.Cluster, opts Options) *Executor {
 		serverSideApply: opts.ServerSideApply,
 		impersonation:   opts.Impersonation,
 		cacheFields:     opts.CacheFields,
+		keySecret:       opts.KeySecret,
 
 		podWaitTimeout:  defaultPodWaitTimeout,
 		diagnoseTimeout: defaultDiagnoseTimeout,
@@ -133,6 +137,10 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	}
 	if err != nil {
 		return failedOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()})
+	}
+	isImpersonated := e.impersonation.Enabled && transport.IsAuthenticated(op.GetCaller())
+	if e.keySecret != "" && !isImpersonated {
+		r.WrapTransport(e.guardKeySecret)
 	}
 	if op.GetGet().GetDiagnose() {
 		r.stage = e.stages.observe(op.GetCaller(), nil)

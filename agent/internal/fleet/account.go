@@ -191,7 +191,7 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 func (f *Fleet) newExecutor(c *cluster.Cluster, settings sharedSettings, log *slog.Logger) *execute.Executor {
 	return execute.New(c, execute.Options{Log: log, SchemaCache: f.schemaCache,
 		ServerSideApply: settings.serverSideApply, Impersonation: settings.impersonation,
-		CacheFields: settings.cacheFields})
+		CacheFields: settings.cacheFields, KeySecret: settings.keySecret})
 }
 
 // newDeclaration returns an account's settings, with the values that depend on its credentials.

@@ -114,6 +114,7 @@ type sharedSettings struct {
 	cacheFields               cachefields.Mode
 	serverSideApply           config.ServerSideApply
 	impersonation             config.Impersonation
+	keySecret                 string
 	execPlugins               []string
 	credentialRefreshInterval time.Duration
 }
@@ -124,6 +125,7 @@ func sharedSettingsFrom(cfg *config.Config) sharedSettings {
 		cacheFields:        cfg.Kubernetes.CacheFields,
 		serverSideApply:    cfg.Kubernetes.ServerSideApply,
 		impersonation:      cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins,
+		keySecret:                 cfg.Identity.CertificateSecret,
 		credentialRefreshInterval: cfg.Secrets.Refresh}
 }
 
