@@ -140,7 +140,8 @@ func (f *builtInFixture) expectInspection(t *testing.T, account string) {
 	f.expectCluster(ctx, t, account)
 	uid := f.deployWithoutNamespace(ctx, t, account)
 
-	deployed, err := f.inspector.Deployed(ctx, &linkv1.Account{Name: account})
+	contents, err := f.inspector.Contents(ctx, &linkv1.Account{Name: account})
+	deployed := contents.Deployed
 	must.NoError(t, err)
 	if !slices.ContainsFunc(deployed, func(r *linkv1.DeployedResource) bool { return r.GetUid() == uid }) {
 		t.Errorf("got %v, want the UID %s", deployed, uid)

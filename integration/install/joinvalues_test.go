@@ -76,6 +76,9 @@ func (x *fixture) joinMatchesHelm(t *testing.T) {
 	for _, test := range []struct{ values, account string }{
 		{values: "resources:\ntolerations: []\nrbac: {level: view}\n"},
 		{values: indentedBlock(t, valuesGuide, "tolerations:") + indentedBlock(t, valuesGuide, "extraRules:")},
+		{values: "rbac: {level: none, namespaces: [shop],\n" +
+			"  extraRules: [{apiGroups: [a], resources: [b], verbs: [get]}]}\n"},
+		{values: "rbac: {level: none, extraRules: [{apiGroups: [a], resources: [b], verbs: [get]}]}\n"},
 		{account: `, namespaces: [shop, pay], onlyNamespacedResources: true`, values: `
 resources: {limits: {memory: null, cpu: 1.5}, requests: {memory: 2000000000}}
 nodeSelector: &labels {"yes": "no"}

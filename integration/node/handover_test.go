@@ -59,7 +59,7 @@ func testHandover(t *testing.T, f *handoverFixture) {
 	f.awaitDifference(t, "cluster")
 	must.NoError(t, f.env.Stop(ctx, "agent", wrong, false))
 
-	f.installAgent(t)
+	f.installAgent(t, "--rbac", "deploy")
 	values := filepath.Join(t.TempDir(), "values.yaml")
 	must.NoError(t, os.WriteFile(values, []byte(f.awaitDifference(t, "access").GetRbacValues()), 0o600))
 	if f.fairlead(t, "adopt", "--apply") == nil {

@@ -48,9 +48,32 @@ func TestHandover_JoinInheritsSettings(t *testing.T) {
 	t.Parallel()
 	f, _ := newHandoverFixture(t)
 	out := f.expectOutput(0, "agent join --account prod --agent-address bridge.example.com:9091 --export",
-		`namespaces: ["default"]`, `defaultNamespace: "default"`, `environment: "production"`, `WRITE: ["ops"]`)
+		`namespaces: ["default"]`, `defaultNamespace: "default"`, `environment: "production"`, `WRITE: ["ops"]`,
+		"it gets Roles in default (level deploy)")
 	if strings.Contains(out, "every Spinnaker user") {
 		t.Errorf("the command warns about an account that inherits its roles:\n%s", out)
+	}
+}
+
+func TestHandover_RepeatedJoinKeepsAccess(t *testing.T) {
+	t.Parallel()
+	f := newArmoryFixture(t)
+	isDenied := func(a *linkv1.Access) bool { return a.GetNamespace() != "default" }
+	f.RunFakePlugin(fakeplugin.Options{Inspect: fakeplugin.Cluster{IsDenied: isDenied}.Inspect,
+		Configured: []map[string]any{{"name": "prod", "namespaces": []any{"default"}}}})
+	f.awaitOutput("doctor --all", "no account or group has the name of a built-in account")
+	declared := bridgetest.MatchingAccount("prod")
+	declared.Namespaces = []string{"default"}
+	f.ConnectWaitingAgent("own", declared)
+
+	f.awaitOutput("adopt --approve access", "gained-access: unlike the built-in account, the agent can do anything")
+	f.expectOutput(cmdutil.ExitCheckFailed, "adopt --approve access", `namespaces: ["default"]`,
+		"--approve gained-access")
+	f.expectOutput(0, "account allow-replacement prod --approve gained-access")
+	f.WaitFor("the agent has the account", f.isServedByAgent)
+	out := f.expectOutput(0, "agent join --account prod --agent-address bridge.example.com:9091 --export")
+	if !strings.Contains(out, "kind: ClusterRoleBinding") {
+		t.Errorf("a repeated join removes the approved access:\n%s", out)
 	}
 }
 

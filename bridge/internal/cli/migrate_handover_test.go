@@ -112,7 +112,7 @@ func TestMigrateArmory_ComparesAgentConfiguration(t *testing.T) {
 	plan := "migrate armory --plan --agent-config " + file
 	f.setArmoryCache("prod", cachedDeployment)
 	f.expectOutput(blocked, plan, `namespaces: the Armory Scale Agent has ["shop"]`, `{"WRITE":["ops"]}`,
-		"cannot delete deployments.apps in shop", "extraRules:", "--approve access,namespaces,permissions.",
+		"cannot delete deployments.apps in shop", "level: deploy", "--approve access,namespaces,permissions.",
 		"the default namespace of the Armory Scale Agent is unknown", "the plugin switch moves")
 	f.expectOutput(0, plan+" --approve access,namespaces,permissions", "0 blocked")
 

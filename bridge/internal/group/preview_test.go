@@ -58,7 +58,8 @@ func TestDiffGroup_ReadsNothingOutsideRestrictions(t *testing.T) {
 			return nil, "", nil
 		}
 		report := w.preview(t, configMap("a", "1"))
-		expectText(t, strings.Join(report.Summary(), "\n"), `namespace "n" is not allowed`, "1 cluster: created (shop-02)")
+		expectText(t, strings.Join(report.Summary(), "\n"), `namespace "n" is not allowed`,
+			"1 cluster: created (shop-02)")
 	})
 }
 

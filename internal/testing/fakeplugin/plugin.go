@@ -118,7 +118,7 @@ func toStruct(t testing.TB, fields map[string]any) *structpb.Struct {
 
 func toBuiltInAccount(t testing.TB, account map[string]any) *clouddriverv1.BuiltInAccount {
 	t.Helper()
-	fields := map[string]any{"metrics": true}
+	fields := map[string]any{"metrics": true, "cache": map[string]any{}}
 	maps.Copy(fields, account)
 	fields["kubeconfigContents"] = nil
 	properties := toStruct(t, fields)

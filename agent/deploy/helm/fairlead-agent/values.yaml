@@ -59,12 +59,13 @@ rbac:
   # Create RBAC roles for the agent's service account, which accounts with serviceAccount: true use.
   # If there is no such account, only extraRules are granted.
   create: true
+  # none: only extraRules.
   # view: read-only access.
   # deploy: view, plus permission to deploy workloads and related resources.
   # admin: full access (cluster-admin).
   level: deploy
-  # Limit access to these namespaces, using Roles instead of a ClusterRole. Each account with serviceAccount: true must
-  # set onlyNamespacedResources: true and list only these namespaces in its namespaces setting.
+  # Limit access to these namespaces, using Roles instead of a ClusterRole. An account with serviceAccount: true gets
+  # onlyNamespacedResources: true and these namespaces, unless it lists some of them in its namespaces setting.
   # For access to the whole cluster, omit the key instead of leaving it empty.
   # namespaces: [shop, checkout]
   # Additional RBAC rules, for example for custom resources.

@@ -34,10 +34,15 @@ const (
 	rbacView   = "view"
 	rbacDeploy = "deploy"
 	rbacAdmin  = "admin"
+	// rbacNone grants only rbac.extraRules, so it is useful only in values.
+	rbacNone = "none"
 )
 
 // RBACLevels lists the RBAC levels, from least to most privileged.
 var RBACLevels = []string{rbacView, rbacDeploy, rbacAdmin}
+
+// valuesRBACLevels returns the levels that values can specify.
+func valuesRBACLevels() []string { return append([]string{rbacNone}, RBACLevels...) }
 
 // The defaults of the CLI and the console.
 const (
@@ -49,8 +54,10 @@ const (
 type Agent struct {
 	// Account is the account that the agent serves, and Namespace is where the agent runs.
 	Account, Namespace string
-	// RBACLevel is one of RBACLevels.
+	// RBACLevel is one of RBACLevels, or the level in Values.
 	RBACLevel string
+	// IsRBACLevelExplicit is set if the user specified RBACLevel, even if it is the default.
+	IsRBACLevelExplicit bool
 	// Labels are the account's labels, which groups select by.
 	Labels map[string]string
 	// ReadRoles lists the Spinnaker roles that can view the account. WriteRoles lists the roles that can deploy to it.
@@ -99,7 +106,7 @@ func (a *Agent) Validate() error {
 	case len(validation.IsDNS1123Label(a.Namespace)) > 0:
 		return newFieldError("namespace", "invalid namespace %q: must be at most 63 lowercase letters, digits or '-', "+
 			"and start and end with a letter or digit", a.Namespace)
-	case !slices.Contains(RBACLevels, a.RBACLevel):
+	case !slices.Contains(RBACLevels, a.RBACLevel) && a.Values.RBAC.Level != rbacNone:
 		return newFieldError("rbac", "invalid RBAC level %q: must be one of %s", a.RBACLevel, strings.Join(RBACLevels, ", "))
 	case a.Values.RBAC.Level != "" && a.Values.RBAC.Level != a.RBACLevel:
 		return newFieldError("rbac", "%q conflicts with rbac.level %q in --values; set only one of them", a.RBACLevel,

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/permission"
 )
 
@@ -18,14 +19,23 @@ type inheritedSettings struct {
 
 	// all maps the name of each setting to its value. It is nil for a new account.
 	all map[string]any
+	// rbac grants the account's access. It is the zero value if that access is unknown.
+	rbac RBACValues
 }
 
 var settingNamePattern = regexp.MustCompile(`^[A-Za-z]+$`)
 
-// parseInheritedSettings parses adminv1.CreateTokenResponse.inherited_settings.
-func parseInheritedSettings(text string) (settings inheritedSettings, err error) {
+// parseInheritedSettings parses the fields inherited_settings and rbac_values of adminv1.CreateTokenResponse.
+func parseInheritedSettings(text, rbacValues string) (settings inheritedSettings, err error) {
 	if text == "" {
 		return settings, nil
+	}
+	if rbacValues != "" {
+		values, err := ParseValues("rbac_values", []byte(rbacValues))
+		if err != nil {
+			return settings, err
+		}
+		settings.rbac = values.RBAC
 	}
 	if err := json.Unmarshal([]byte(text), &settings); err != nil {
 		return settings, err
@@ -52,6 +62,7 @@ func (p *Plan) InheritedSettingNames() []string { return slices.Sorted(maps.Keys
 // inherit completes the plan with an existing account's settings. The user's roles take precedence.
 func (p *Plan) inherit(settings inheritedSettings) {
 	p.inherited = settings
+	p.inheritRBAC()
 	if p.IsTakeover() && len(p.ReadRoles)+len(p.WriteRoles) > 0 {
 		p.warn("the roles replace those of account %q; to keep its permissions, omit --read and --write", p.Account)
 	}
@@ -60,7 +71,7 @@ func (p *Plan) inherit(settings inheritedSettings) {
 			"set defaultNamespace in the agent's account", p.Account, p.Namespace)
 	}
 	namespaces := slices.Sorted(slices.Values(p.namespaces()))
-	if p.IsTakeover() && !slices.Equal(namespaces, settings.Namespaces) {
+	if p.IsTakeover() && !p.InheritsRBAC && !slices.Equal(namespaces, settings.Namespaces) {
 		p.warn("rbac.namespaces changes the namespaces of account %q; to keep them, set it to the same list, or omit it",
 			p.Account)
 	}
@@ -72,12 +83,51 @@ func (p *Plan) inherit(settings inheritedSettings) {
 	}
 }
 
-// namespaces returns the account's namespaces, or nil for all.
-func (p *Plan) namespaces() []string {
-	if len(p.Values.RBAC.Namespaces) > 0 {
-		return p.Values.RBAC.Namespaces
+// inheritRBAC grants the agent the account's access, unless the user has specified any RBAC value.
+func (p *Plan) inheritRBAC() {
+	own := p.Values.RBAC
+	hasOwnLevel := p.IsRBACLevelExplicit || p.RBACLevel != DefaultRBAC || own.Level != ""
+	hasOwnRules := own.Namespaces != nil || own.ExtraRules != nil
+	if hasOwnLevel || hasOwnRules || p.inherited.rbac.Level == "" {
+		return
 	}
-	return p.inherited.Namespaces
+
+	p.InheritsRBAC = true
+	p.Values.RBAC = p.inherited.rbac
+	p.RBACLevel = p.inherited.rbac.Level
+	if len(p.Values.RBAC.Namespaces) == 0 {
+		return
+	}
+	for _, namespace := range p.inherited.Namespaces {
+		if !slices.Contains(p.Values.RBAC.Namespaces, namespace) {
+			p.warn("the agent gets no Role in namespace %q, which does not exist or which account %q cannot access",
+				namespace, p.Account)
+		}
+	}
+}
+
+// DescribeRBAC returns a phrase for the agent's roles, such as "Roles in shop (level deploy)".
+func (p *Plan) DescribeRBAC() string {
+	roles := "a ClusterRole"
+	if namespaces := p.Values.RBAC.Namespaces; len(namespaces) > 0 {
+		roles = "Roles in " + english.List(namespaces, maxListedNamespaces)
+	}
+	if count := len(p.Values.RBAC.ExtraRules); count > 0 {
+		return fmt.Sprintf("%s (level %s, and %s)", roles, p.RBACLevel, english.Pluralize(count, "extra rule"))
+	}
+	return fmt.Sprintf("%s (level %s)", roles, p.RBACLevel)
+}
+
+// namespaces returns the account's namespaces, or nil for all. The Roles that match an account's access can add its
+// default namespace, and omit a missing one. They do not change the account's own list.
+func (p *Plan) namespaces() []string {
+	roles := p.Values.RBAC.Namespaces
+	matchesAccess := slices.Equal(slices.Sorted(slices.Values(roles)), p.inherited.rbac.Namespaces)
+	keepsList := matchesAccess && len(p.inherited.Namespaces) > 0
+	if len(roles) == 0 || keepsList {
+		return p.inherited.Namespaces
+	}
+	return roles
 }
 
 // permissions returns the roles of each authorization that has any.

@@ -27,6 +27,8 @@ type fakeBridge struct {
 
 	status    *adminv1.GetStatusResponse
 	groupsErr error
+	// settings and rbacValues are what a new agent inherits.
+	settings, rbacValues string
 }
 
 func newFakeBridge() *fakeBridge {
@@ -51,7 +53,8 @@ func (f *fakeBridge) ListGroups(context.Context,
 
 func (f *fakeBridge) CreateToken(context.Context,
 	*adminv1.CreateTokenRequest) (*adminv1.CreateTokenResponse, error) {
-	return &adminv1.CreateTokenResponse{Id: "123456789012", Token: token}, nil
+	return &adminv1.CreateTokenResponse{Id: "123456789012", Token: token, InheritedSettings: f.settings,
+		RbacValues: f.rbacValues}, nil
 }
 
 // newAgent returns an agent that causes no warning.

@@ -34,6 +34,8 @@ type Plan struct {
 	Conflict string
 	// Warnings lists what the user should know before installing the agent, including Conflict.
 	Warnings []string
+	// InheritsRBAC is set if the RBAC values are those of the account that the agent takes over.
+	InheritsRBAC bool
 
 	isFiatDisabled bool
 	inherited      inheritedSettings
@@ -216,7 +218,7 @@ func (p *Plan) Enroll(ctx context.Context, client adminclient.Client) (*Installa
 		return nil, err
 	}
 	in := &Installation{Plan: *p, Token: created.GetToken(), TokenID: created.GetId()}
-	inherited, err := parseInheritedSettings(created.GetInheritedSettings())
+	inherited, err := parseInheritedSettings(created.GetInheritedSettings(), created.GetRbacValues())
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the account settings that the bridge reported: %w", err)
 	}

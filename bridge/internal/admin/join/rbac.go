@@ -65,7 +65,11 @@ func (p *Plan) renderRBAC(n resourceNames) (string, error) {
 // newRoleAndBinding returns the resources that grant the RBAC level in a namespace, or in the cluster if namespace is
 // empty.
 func (p *Plan) newRoleAndBinding(n resourceNames, namespace string) ([]*yamlDocument, error) {
-	resources, err := loadEmbeddedResources("components/rbac-" + p.RBACLevel + "/rbac.yaml")
+	template := p.RBACLevel
+	if p.RBACLevel == rbacNone {
+		template = rbacView
+	}
+	resources, err := loadEmbeddedResources("components/rbac-" + template + "/rbac.yaml")
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +96,9 @@ func (p *Plan) newRoleAndBinding(n resourceNames, namespace string) ([]*yamlDocu
 	role.set("metadata", "name", name)
 	binding.set("roleRef", "name", name)
 	rules := role.find("rules")
+	if p.RBACLevel == rbacNone {
+		rules.Content = nil
+	}
 	if namespace != "" {
 		role.set("", "kind", "Role")
 		role.set("metadata", "namespace", namespace)

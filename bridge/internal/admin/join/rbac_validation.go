@@ -10,7 +10,7 @@ import (
 )
 
 func (r *RBACValues) validate(path *field.Path) field.ErrorList {
-	problems := checkChoice(path.Child("level"), r.Level, RBACLevels...)
+	problems := checkChoice(path.Child("level"), r.Level, valuesRBACLevels()...)
 	for i, namespace := range r.Namespaces {
 		switch at := path.Child("namespaces").Index(i); {
 		case len(validation.IsDNS1123Label(namespace)) > 0:

@@ -73,7 +73,7 @@ func withStdin(command, text string) string { return command + " <<'EOF'\n" + te
 // earlier installation may have created. Helm deletes them automatically.
 func (p *Plan) deleteOtherBindingsCommand() string {
 	command := scriptKubectl + " delete clusterrolebinding --ignore-not-found"
-	for _, level := range RBACLevels {
+	for _, level := range valuesRBACLevels() {
 		if level != p.RBACLevel || len(p.Values.RBAC.Namespaces) > 0 {
 			command += " " + p.defaultRoleName(level)
 		}

@@ -139,7 +139,8 @@ func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (e
 	if f.agent.Values, err = readValues(f.valuesFiles); err != nil {
 		return err
 	}
-	if !c.Flags().Changed("rbac") && !c.Flags().Changed("rights") {
+	f.agent.IsRBACLevelExplicit = c.Flags().Changed("rbac") || c.Flags().Changed("rights")
+	if !f.agent.IsRBACLevelExplicit {
 		f.agent.RBACLevel = f.agent.Values.RBAC.Level
 	}
 	f.agent.RBACLevel = cmp.Or(f.agent.RBACLevel, join.DefaultRBAC)
@@ -306,8 +307,11 @@ func describeToken(in *join.Installation) string {
 	}
 	text += fmt.Sprintf("\nThe agent inherits the account's settings (%s).",
 		strings.Join(in.InheritedSettingNames(), ", "))
+	if in.InheritsRBAC {
+		text += fmt.Sprintf("\nTo match the account's access, it gets %s.", in.DescribeRBAC())
+	}
 	if in.Conflict != "" {
-		return text + "\nIt does not inherit the previous agent's RBAC, so repeat any --rbac and --values."
+		return text + "\nRepeat any --rbac and --values of the previous agent."
 	}
 	text += fmt.Sprintf("\nAfter you install it, run \"fairlead adopt --accounts %s\".", shell.Quote(in.Account))
 	return text

@@ -116,7 +116,7 @@ func formatComparison(c *adminv1.HandoverComparison) string {
 		}
 	}
 
-	if slices.Contains(blockers, handover.SubjectAccess) {
+	if slices.Contains(blockers, handover.SubjectAccess) || slices.Contains(blockers, handover.SubjectGainedAccess) {
 		for line := range strings.Lines(output.Sanitize(c.GetRbacValues())) {
 			text.WriteString("      " + line)
 		}

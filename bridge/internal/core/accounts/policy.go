@@ -32,6 +32,11 @@ func (r *Registry) CoversOnlyReplaceableAccounts(patterns []string) bool {
 	return len(patterns) > 0 && !slices.ContainsFunc(patterns, isUnbound)
 }
 
+// CachePolicy returns the caching policy of an account, and reports whether Clouddriver polls the account instead.
+func (r *Registry) CachePolicy(account string) (policy *linkv1.CachePolicy, isPolled bool) {
+	return r.policyFor(account).Cache, r.opts.Polling
+}
+
 // ApplyPolicy returns a declaration with the settings that the stored account has inherited, and those that the bridge
 // configuration adds to it.
 func (r *Registry) ApplyPolicy(d *linkv1.Account) *linkv1.Account {

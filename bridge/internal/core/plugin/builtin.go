@@ -80,5 +80,8 @@ func (s *Server) toBuiltInAccount(a *clouddriverv1.BuiltInAccount) builtin.Accou
 		s.opts.Log.Warn("cannot read the settings of a built-in account", "account", a.GetName(), "error", err)
 	}
 	account.Settings = settings
+	if account.Cache, err = builtin.DecodeCacheSettings(a.GetProperties().AsMap()); err != nil {
+		s.opts.Log.Warn("cannot read Clouddriver's cache settings", "account", a.GetName(), "error", err)
+	}
 	return account
 }

@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/inherit"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/truncate"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -54,19 +53,21 @@ type comparer struct {
 	approved    []string
 	// isBuiltIn is true if the owner is the built-in account, from which a waiting agent inherits its unset settings.
 	isBuiltIn bool
+	// caching is nil if the move cannot change which kinds are cached.
+	caching *caching
 
 	// account is nil if the owner's settings are unknown.
 	account      *linkv1.Account
 	warnings     []string
 	accountErr   error
-	listDeployed func() ([]*linkv1.DeployedResource, error)
+	readContents func() (inspect.Contents, error)
+	ownerAccess  *ownerAccess
 }
 
 func (p *comparer) readOwner(ctx context.Context) {
 	p.account, p.warnings, p.accountErr = p.owner.Describe(ctx, p.name)
-	p.listDeployed = sync.OnceValues(func() ([]*linkv1.DeployedResource, error) {
-		return p.owner.Deployed(ctx, p.account)
-	})
+	p.readContents = sync.OnceValues(func() (inspect.Contents, error) { return p.owner.Contents(ctx, p.account) })
+	p.ownerAccess = newOwnerAccess(p.owner, p.name)
 }
 
 // compare compares the account with one candidate. isLoaded is false if the agent could not load the account.
@@ -102,6 +103,9 @@ func (p *comparer) compare(ctx context.Context, candidate Candidate) (c *Compari
 	}
 	c.Warnings = append(c.Warnings, p.warnings...)
 	c.addGaps(p.owner, p.records, declared)
+	if p.caching != nil {
+		c.compareCaching(*p.caching, declared)
+	}
 	if err := p.compareClusters(ctx, c, candidate, declared); err != nil {
 		c.add(SubjectUnchecked, err.Error(), retryFix)
 	}
@@ -118,8 +122,8 @@ func (p *comparer) compareClusters(ctx context.Context, c *Comparison, candidate
 		return nil // An agent in another cluster must not learn the names of the account's resources.
 	}
 
-	deployed, results, err := p.dryRun(ctx, candidate)
-	relation = cmp.Or(relation, relateByResources(deployed, results),
+	contents, results, err := p.dryRun(ctx, candidate)
+	relation = cmp.Or(relation, relateByResources(contents.Deployed, results),
 		relateByIDs(p.account.GetCluster(), declared.GetCluster()))
 	if relation == otherCluster {
 		c.addOtherCluster(p.owner, p.account, declared, candidate.Assign != nil)
@@ -132,31 +136,30 @@ func (p *comparer) compareClusters(ctx context.Context, c *Comparison, candidate
 			"allow both to get the namespace kube-system")
 	}
 
-	c.addDryRuns(deployed, results)
+	c.addDryRuns(contents.Deployed, results)
 	c.addOutdatedRecords(p.records, results)
-	return p.compareAccess(ctx, c, candidate, deployed, results)
+	return p.compareAccess(ctx, c, candidate, declared, contents, results)
 }
 
-// dryRun returns the deployed resources, and the result of deploying each through the candidate.
-func (p *comparer) dryRun(ctx context.Context, candidate Candidate) ([]*linkv1.DeployedResource,
-	[]*linkv1.DryRunResult, error) {
+// dryRun returns the cluster's contents, and the result of deploying each deployed resource through the candidate.
+func (p *comparer) dryRun(ctx context.Context, candidate Candidate) (inspect.Contents, []*linkv1.DryRunResult, error) {
 	if p.accountErr != nil {
-		return nil, nil, nil // compare has reported the error.
+		return inspect.Contents{}, nil, nil // compare has reported the error.
 	}
-	deployed, err := p.listDeployed()
+	contents, err := p.readContents()
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot list the resources of %s: %w", p.owner, err)
+		return inspect.Contents{}, nil, fmt.Errorf("cannot list the resources of %s: %w", p.owner, err)
 	}
 
 	var results []*linkv1.DryRunResult
-	for part := range slices.Chunk(deployed, link.MaxHandoverResources) {
+	for part := range slices.Chunk(contents.Deployed, link.MaxHandoverResources) {
 		result, err := p.send(ctx, candidate, &linkv1.HandoverCheck{Resources: part})
 		if err != nil {
-			return nil, nil, err
+			return inspect.Contents{}, nil, err
 		}
 		results = append(results, result.GetDryRuns()...)
 	}
-	return deployed, results, nil
+	return contents, results, nil
 }
 
 // addDryRuns adds the results of the dry runs, except for denied access.
@@ -198,100 +201,6 @@ func limitResources(messages []string) []string {
 	}
 	summary := "and " + english.Pluralize(len(messages)-maxListedResources, "more resource")
 	return append(messages[:maxListedResources], summary)
-}
-
-// compareAccess adds the access that the current owner has and the candidate lacks.
-func (p *comparer) compareAccess(ctx context.Context, c *Comparison, candidate Candidate,
-	deployed []*linkv1.DeployedResource, results []*linkv1.DryRunResult) error {
-	required := requiredAccess(p.account, deployed)
-	optional := optionalAccess(p.account)
-	reviews := accessSet{clusterWideRead: true}
-	maps.Copy(reviews, required)
-	maps.Copy(reviews, optional)
-
-	denied, err := p.review(ctx, candidate, reviews)
-	if err != nil {
-		return err
-	}
-	c.AccessReviews = len(reviews)
-	for _, result := range results {
-		proven := withoutUnprovenEscalation(result.GetDenied())
-		required.addMessages(proven)
-		denied.addMessages(proven)
-	}
-	lost, err := p.grantedToOwner(ctx, denied)
-	if err != nil {
-		return err
-	}
-
-	missing := accessSet{}
-	var unused []string
-	for a := range lost {
-		if required[a] {
-			missing[a] = true
-		} else if optional[a] {
-			unused = union(unused, []string{a.resource})
-		}
-	}
-	rules := groupByResource(missing)
-	for _, r := range rules {
-		c.add(SubjectAccess, r.String(), accessFix(candidate))
-		if r.allowsEscalation() {
-			c.warn(`"escalate" and "bind" let the agent grant any access; ` +
-				"limit them with rbac.namespaces, or give the agent the deployed roles' own rules instead")
-		}
-		unused = slices.DeleteFunc(unused, func(resource string) bool { return resource == r.first.resource })
-	}
-	if len(rules) > 0 && candidate.Assign == nil {
-		c.RBACValues = rbacValues(rules, namespacesOf(p.account), denied[clusterWideRead])
-	}
-	if len(unused) > 0 && p.records != nil {
-		c.warn("the agent cannot create %s; check whether pipelines deploy any", strings.Join(unused, ", "))
-	} else if len(unused) > 0 {
-		c.warn("unlike %s, the agent cannot create %s; Spinnaker has none deployed now", p.owner,
-			strings.Join(unused, ", "))
-	}
-	return nil
-}
-
-func accessFix(candidate Candidate) string {
-	if candidate.Assign != nil {
-		return "grant this access to the identity that the agent gets from the kubeconfig"
-	}
-	return `merge these values into the agent's current ones, in Helm or with "fairlead agent join --values"`
-}
-
-// review returns the access that the candidate lacks.
-func (p *comparer) review(ctx context.Context, candidate Candidate, reviews accessSet) (accessSet, error) {
-	denied := accessSet{}
-	for part := range slices.Chunk(reviews.messages(), link.MaxHandoverReviews) {
-		result, err := p.send(ctx, candidate, &linkv1.HandoverCheck{Access: part})
-		if err != nil {
-			return nil, err
-		}
-		denied.addMessages(result.GetDenied())
-	}
-	return denied, nil
-}
-
-// grantedToOwner returns the part of the agent's access whose equivalent the current owner has.
-func (p *comparer) grantedToOwner(ctx context.Context, agentAccess accessSet) (accessSet, error) {
-	reviews := accessSet{}
-	for a := range agentAccess {
-		reviews[a.ownerEquivalent()] = true
-	}
-	denied := accessSet{}
-	for part := range slices.Chunk(reviews.messages(), link.MaxHandoverReviews) {
-		list, err := p.owner.Denied(ctx, p.name, part)
-		if err != nil {
-			return nil, fmt.Errorf("cannot review the access of %s: %w", p.owner, err)
-		}
-		denied.addMessages(list)
-	}
-
-	granted := maps.Clone(agentAccess)
-	maps.DeleteFunc(granted, func(a access, _ bool) bool { return denied[a.ownerEquivalent()] })
-	return granted, nil
 }
 
 // send runs a check, and returns an error unless its result is complete.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -18,7 +19,11 @@ import (
 type fakeSide struct {
 	account *linkv1.Account
 	// lacks lists the resources to which all access is denied.
-	lacks        []string
+	lacks []string
+	// allows, if set, decides the other access.
+	allows       func(access) bool
+	contents     *inspect.Contents
+	reviewCalls  int
 	dryRun       *linkv1.DryRunResult
 	err, listErr error
 	gotResources int
@@ -39,13 +44,26 @@ func (f *fakeSide) Describe(context.Context, string) (*linkv1.Account, []string,
 	return f.account, nil, f.err
 }
 
-func (f *fakeSide) Deployed(context.Context, *linkv1.Account) ([]*linkv1.DeployedResource, error) {
+func (f *fakeSide) Contents(context.Context, *linkv1.Account) (inspect.Contents, error) {
+	if f.contents != nil {
+		return *f.contents, f.listErr
+	}
 	role := &linkv1.DeployedResource{Group: rbacGroup, Resource: "roles", Kind: "Role", Namespace: "shop", Uid: "r"}
-	return slices.Repeat([]*linkv1.DeployedResource{role}, link.MaxHandoverResources+1), f.listErr
+	deployed := slices.Repeat([]*linkv1.DeployedResource{role}, link.MaxHandoverResources+1)
+	return inspect.Contents{Deployed: deployed}, f.listErr
 }
 
 func (f *fakeSide) Denied(_ context.Context, _ string, list []*linkv1.Access) ([]*linkv1.Access, error) {
-	isAllowed := func(a *linkv1.Access) bool { return !slices.Contains(f.lacks, a.GetResource()) }
+	f.reviewCalls++
+	isAllowed := func(a *linkv1.Access) bool {
+		if f.allows != nil {
+			return f.allows(access{a.GetVerb(), a.GetGroup(), a.GetResource(), a.GetNamespace()})
+		}
+		if a.GetResource() == "*" {
+			return len(f.lacks) == 0
+		}
+		return !slices.Contains(f.lacks, a.GetResource())
+	}
 	return slices.DeleteFunc(slices.Clone(list), isAllowed), f.err
 }
 
@@ -94,6 +112,7 @@ func TestCompare_BlocksEachDifferenceUntilApproved(t *testing.T) {
 		"a deployed kind": {func(_, a *fakeSide) { a.lacks = []string{"roles"} }, "access"},
 		"an unused kind":  {func(_, a *fakeSide) { a.lacks = []string{"namespaces"} }, ""},
 		"a kind of views": {func(_, a *fakeSide) { a.lacks = []string{"ingresses"} }, "access"},
+		"gained access":   {func(o, _ *fakeSide) { o.lacks = []string{"secrets"} }, "gained-access"},
 		"access that both lack": {func(o, a *fakeSide) {
 			o.lacks = []string{"roles"}
 			a.lacks = o.lacks
@@ -147,6 +166,7 @@ func TestCompare_PrintsRBACValues(t *testing.T) {
 	agent.dryRun = &linkv1.DryRunResult{State: linkv1.DryRunResult_STATE_DENIED, Denied: []*linkv1.Access{
 		{Verb: "get", Group: rbacGroup, Resource: "roles"}, {Verb: "escalate", Group: rbacGroup, Resource: "roles"}}}
 	want := `rbac:
+  level: deploy
   extraRules:
     - apiGroups: ["rbac.authorization.k8s.io"]
       resources: ["roles"]

@@ -12,15 +12,19 @@ import (
 
 // The subjects of differences, apart from the names of settings. They are stored, and users pass them to --approve.
 const (
-	SubjectCluster   = "cluster"
-	SubjectAccess    = "access"
-	SubjectDryRun    = "dry-run"
-	SubjectUnchecked = builtin.Unchecked
+	SubjectCluster = "cluster"
+	// SubjectAccess is lost access. Gained access has its own subject, so that one approval never covers both.
+	SubjectAccess       = "access"
+	SubjectGainedAccess = "gained-access"
+	SubjectCache        = "cache"
+	SubjectDryRun       = "dry-run"
+	SubjectUnchecked    = builtin.Unchecked
 )
 
 // ValidateSubjects returns an error if no difference can have one of the subjects.
 func ValidateSubjects(subjects []string) error {
-	known := append([]string{SubjectCluster, SubjectAccess, SubjectDryRun, SubjectUnchecked}, inherit.Names()...)
+	known := []string{SubjectCluster, SubjectAccess, SubjectGainedAccess, SubjectCache, SubjectDryRun, SubjectUnchecked}
+	known = append(known, inherit.Names()...)
 	for _, subject := range subjects {
 		if !slices.Contains(known, subject) {
 			return fmt.Errorf("approve: unknown difference %q; use one of %s", subject, strings.Join(known, ", "))
@@ -42,7 +46,7 @@ type Comparison struct {
 	Differences      []Difference
 	// DryRuns counts the dry runs that passed.
 	DryRuns, AccessReviews int
-	// RBACValues holds the Helm values that grant the missing access.
+	// RBACValues holds the Helm values that resolve the differences in access.
 	RBACValues string
 	Warnings   []string
 

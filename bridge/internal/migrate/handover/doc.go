@@ -9,5 +9,7 @@
 //   - Whatever could not be compared is a difference. What an owner never stores (see Records) is a warning.
 //   - A difference blocks the handover, unless an operator has approved its subject.
 //   - Missing access is a difference only if the current owner has that access.
+//   - Access that only the agent has is a difference, unless no operation can use it to see or change more.
+//   - The RBAC values of a plan or a join grant nothing that the current owner lacks, except proven escalation.
 //   - A waiting agent is a rejected one. It is not in the registry, so it cannot affect the account.
 package handover

@@ -19,8 +19,8 @@ type Owner interface {
 	// Describe returns the account with its cluster and default namespace, and warnings about behavior that no agent
 	// can inherit. With an error, it returns the parts that are known, or nil.
 	Describe(ctx context.Context, name string) (account *linkv1.Account, warnings []string, err error)
-	// Deployed lists the resources that Spinnaker has deployed in the account.
-	Deployed(ctx context.Context, account *linkv1.Account) ([]*linkv1.DeployedResource, error)
+	// Contents returns what the account's cluster contains.
+	Contents(ctx context.Context, account *linkv1.Account) (inspect.Contents, error)
 	// Denied returns the part of access that the owner lacks.
 	Denied(ctx context.Context, name string, access []*linkv1.Access) ([]*linkv1.Access, error)
 }

@@ -44,8 +44,6 @@ func (r *rule) String() string {
 	return text + " in " + english.List(r.namespaces, maxListedNames)
 }
 
-func (r *rule) allowsEscalation() bool { return slices.ContainsFunc(r.verbs, isEscalation) }
-
 func isEscalation(verb string) bool { return verb == "escalate" || verb == "bind" }
 
 // withoutUnprovenEscalation omits "escalate" and "bind" from the result of a dry run that also lacked other access.
@@ -56,28 +54,6 @@ func withoutUnprovenEscalation(denied []*linkv1.Access) []*linkv1.Access {
 		return others
 	}
 	return denied
-}
-
-// rbacValues returns the Helm values that grant the rules. isNamespaced is true if the agent has only Roles.
-func rbacValues(rules []*rule, accountNamespaces []string, isNamespaced bool) string {
-	namespaces := accountNamespaces
-	for _, r := range rules {
-		namespaces = union(namespaces, r.namespaces)
-	}
-
-	var text strings.Builder
-	text.WriteString("rbac:\n")
-	if isNamespaced && slices.Contains(namespaces, "") {
-		text.WriteString("  # Remove rbac.namespaces, because the account needs cluster-wide access.\n")
-	} else if isNamespaced {
-		fmt.Fprintf(&text, "  namespaces: %s\n", quoteList(namespaces...))
-	}
-	text.WriteString("  extraRules:\n")
-	for _, r := range rules {
-		fmt.Fprintf(&text, "    - apiGroups: %s\n      resources: %s\n      verbs: %s\n",
-			quoteList(r.first.group), quoteList(r.first.resource), quoteList(r.verbs...))
-	}
-	return text.String()
 }
 
 func quoteList(values ...string) string {
@@ -93,4 +69,9 @@ func union(a, b []string) []string {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)
+}
+
+// without returns the values of a that are not in b.
+func without(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(value string) bool { return slices.Contains(b, value) })
 }

@@ -86,6 +86,9 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 		p.owner = s.opts.BuiltIn
 		p.isBuiltIn = true
 		p.approved = union(approval.Approved, r.Approved) // A stored approval covers only the built-in account.
+		if p.caching, err = s.readCaching(ctx, r.Name); err != nil {
+			return nil, err
+		}
 	}
 
 	var eligible []store.Agent

@@ -11,13 +11,22 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// maxReviews limits one command, because kubectl sends its requests one at a time.
-const maxReviews = 1000
+const (
+	// maxReviews limits one command, because kubectl sends its requests one at a time.
+	maxReviews = 1000
+	// maxDirectReviews is the number of access reviews above which reading the account's rules is cheaper.
+	maxDirectReviews = 100
+)
 
-// Denied returns the access that the cluster denies to a built-in account. It runs one command for each 1,000 entries.
+// Denied returns the access that the cluster denies to a built-in account. For a long list, it reads the account's
+// rules with one command. It runs one command for each 1,000 entries that the rules do not decide.
 func (i *Inspector) Denied(ctx context.Context, name string, access []*linkv1.Access) ([]*linkv1.Access, error) {
 	var denied []*linkv1.Access
-	for batch := range slices.Chunk(access, maxReviews) {
+	undecided := access
+	if len(access) > maxDirectReviews {
+		denied, undecided = i.decideByRules(ctx, name, access)
+	}
+	for batch := range slices.Chunk(undecided, maxReviews) {
 		found, err := i.review(ctx, name, batch)
 		if err != nil {
 			return nil, fmt.Errorf("cannot review the access of built-in account %q: %w", name, err)
@@ -28,12 +37,14 @@ func (i *Inspector) Denied(ctx context.Context, name string, access []*linkv1.Ac
 }
 
 func (i *Inspector) review(ctx context.Context, account string, access []*linkv1.Access) ([]*linkv1.Access, error) {
-	reviews, err := encodeReviews(access)
-	if err != nil {
-		return nil, err
+	var specs []any
+	for _, a := range access {
+		resource, subresource, _ := strings.Cut(a.GetResource(), "/")
+		attributes := map[string]string{"verb": a.GetVerb(), "group": a.GetGroup(), "resource": resource,
+			"subresource": subresource, "namespace": a.GetNamespace()}
+		specs = append(specs, map[string]any{"resourceAttributes": attributes})
 	}
-	text, err := i.read(ctx, account, command{timeout: batchTimeout, stdin: string(reviews), arguments: []string{
-		"create", "--validate=false", "--filename=-", `--output=jsonpath={.status.allowed}{"\n"}`}})
+	text, err := i.createReviews(ctx, account, "SelfSubjectAccessReview", specs, ".status.allowed")
 	if err != nil {
 		return nil, err
 	}
@@ -55,14 +66,17 @@ func (i *Inspector) review(ctx context.Context, account string, access []*linkv1
 	return denied, nil
 }
 
-func encodeReviews(access []*linkv1.Access) ([]byte, error) {
+// createReviews creates a review for each spec, and returns one field of each result on its own line.
+func (i *Inspector) createReviews(ctx context.Context, account, kind string, specs []any,
+	field string) (string, error) {
 	var items []any
-	for _, a := range access {
-		resource, subresource, _ := strings.Cut(a.GetResource(), "/")
-		attributes := map[string]string{"verb": a.GetVerb(), "group": a.GetGroup(), "resource": resource,
-			"subresource": subresource, "namespace": a.GetNamespace()}
-		items = append(items, map[string]any{"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
-			"spec": map[string]any{"resourceAttributes": attributes}})
+	for _, spec := range specs {
+		items = append(items, map[string]any{"apiVersion": "authorization.k8s.io/v1", "kind": kind, "spec": spec})
 	}
-	return json.Marshal(map[string]any{"apiVersion": "v1", "kind": "List", "items": items})
+	list, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "List", "items": items})
+	if err != nil {
+		return "", err
+	}
+	return i.read(ctx, account, command{timeout: batchTimeout, stdin: string(list), arguments: []string{
+		"create", "--validate=false", "--filename=-", `--output=jsonpath={` + field + `}{"\n"}`}})
 }

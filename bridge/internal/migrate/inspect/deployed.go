@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,31 +13,53 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Deployed returns the resources that Spinnaker has deployed within the namespaces and kinds of a built-in account,
-// sorted. It skips the kinds that the account may not list. It runs three commands, unless the account has several
+// missingNamespacePattern captures the name of a namespace that does not exist.
+var missingNamespacePattern = regexp.MustCompile(`^Error from server \(NotFound\): namespaces "([^"]+)" not found`)
+
+// Contents is what an account's cluster contains.
+type Contents struct {
+	// Deployed lists the resources that Spinnaker has deployed, sorted.
+	Deployed []*linkv1.DeployedResource
+	// Kinds lists the kinds that can be deployed.
+	Kinds []Kind
+	// MissingNamespaces lists the account's namespaces, including its default one, that are known not to exist.
+	MissingNamespaces []string
+}
+
+// Kind is a kind that a cluster serves.
+type Kind struct {
+	Name, Group, Resource string
+	IsNamespaced          bool
+}
+
+// Contents reads the cluster of a built-in account. It finds deployed resources in the account's namespaces and in its
+// default namespace, which Clouddriver does not validate. It ignores kinds and omitKinds, which limit only caching, and
+// skips the kinds that the account may not list. It runs at most five commands, unless the account has several
 // namespaces and may not list across them.
-func (i *Inspector) Deployed(ctx context.Context, settings *linkv1.Account) ([]*linkv1.DeployedResource, error) {
+func (i *Inspector) Contents(ctx context.Context, settings *linkv1.Account) (Contents, error) {
 	s := search{inspector: i, settings: settings, found: map[string]*linkv1.DeployedResource{}}
 	if err := s.run(ctx); err != nil {
-		return nil, fmt.Errorf("cannot list the resources of built-in account %q: %w", settings.GetName(), err)
+		return Contents{}, fmt.Errorf("cannot list the resources of built-in account %q: %w", settings.GetName(), err)
 	}
-	return slices.SortedFunc(maps.Values(s.found), func(a, b *linkv1.DeployedResource) int {
+	s.contents.Deployed = slices.SortedFunc(maps.Values(s.found), func(a, b *linkv1.DeployedResource) int {
 		return cmp.Compare(resourcePath(a), resourcePath(b))
-	}), nil
+	})
+	return s.contents, nil
 }
 
 func resourcePath(r *linkv1.DeployedResource) string {
 	return strings.Join([]string{r.GetNamespace(), r.GetGroup(), r.GetResource(), r.GetName()}, "/")
 }
 
-// search is the state of one call of Deployed.
+// search is the state of one call of Contents.
 type search struct {
 	inspector *Inspector
 	settings  *linkv1.Account
 	// hasLabels is true if Clouddriver labels what it deploys. kubectl then need not load the other resources.
 	hasLabels bool
 	// found is keyed by UID, because several API groups can serve one resource.
-	found map[string]*linkv1.DeployedResource
+	found    map[string]*linkv1.DeployedResource
+	contents Contents
 }
 
 func (s *search) run(ctx context.Context) error {
@@ -44,15 +67,54 @@ func (s *search) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if namespaces := s.settings.GetNamespaces(); len(namespaces) == 1 {
-		_, err := s.list(ctx, kinds, "--namespace="+namespaces[0])
+	for _, r := range kinds {
+		kind := Kind{Name: r.kind, Group: r.Group, Resource: r.Resource, IsNamespaced: r.isNamespaced}
+		s.contents.Kinds = append(s.contents.Kinds, kind)
+	}
+	if err := s.findMissingNamespaces(ctx); err != nil {
 		return err
+	}
+
+	if len(s.settings.GetNamespaces()) == 1 {
+		return s.listEach(ctx, kinds, s.declaredNamespaces())
 	}
 	forbidden, err := s.list(ctx, kinds, "--all-namespaces")
 	if err != nil || len(forbidden) == 0 {
 		return err
 	}
 	return s.listByNamespace(ctx, forbidden)
+}
+
+// declaredNamespaces returns the listed namespaces and the default namespace, or nil if the account lists none.
+func (s *search) declaredNamespaces() []string {
+	namespaces := slices.Clone(s.settings.GetNamespaces())
+	if len(namespaces) > 0 && s.settings.GetDefaultNamespace() != "" {
+		namespaces = append(namespaces, s.settings.GetDefaultNamespace())
+	}
+	slices.Sort(namespaces)
+	return slices.Compact(namespaces)
+}
+
+func (s *search) findMissingNamespaces(ctx context.Context) error {
+	namespaces := s.declaredNamespaces()
+	if len(namespaces) == 0 {
+		return nil
+	}
+	arguments := []string{"get", "--output=name"}
+	for _, namespace := range namespaces {
+		arguments = append(arguments, "namespace/"+namespace)
+	}
+	out, err := s.inspector.run(ctx, s.settings.GetName(), command{timeout: batchTimeout, arguments: arguments})
+	if err != nil {
+		return err
+	}
+
+	for _, line := range out.errorLines() {
+		if match := missingNamespacePattern.FindStringSubmatch(line); match != nil {
+			s.contents.MissingNamespaces = append(s.contents.MissingNamespaces, match[1])
+		}
+	}
+	return out.check(func(line string) bool { return isForbidden(line) || missingNamespacePattern.MatchString(line) })
 }
 
 func (s *search) discover(ctx context.Context) ([]apiResource, error) {
@@ -68,7 +130,7 @@ func (s *search) discover(ctx context.Context) ([]apiResource, error) {
 	if slices.ContainsFunc(kinds, apiResource.isAPIService) {
 		err = s.inspector.checkAPIServices(ctx, s.settings.GetName())
 	}
-	return slices.DeleteFunc(kinds, func(r apiResource) bool { return r.isEvent() || !r.isSelectedBy(s.settings) }), err
+	return slices.DeleteFunc(kinds, apiResource.isEvent), err
 }
 
 // list records the deployed resources of some kinds. It returns the namespaced kinds that the account may not list.
@@ -130,7 +192,7 @@ func (s *search) record(out output, kinds []apiResource) error {
 }
 
 func (s *search) excludesNamespace(namespace string) bool {
-	if namespace == "" {
+	if namespace == "" || namespace == s.settings.GetDefaultNamespace() {
 		return false
 	}
 	if len(s.settings.GetNamespaces()) > 0 {
@@ -152,6 +214,10 @@ func (s *search) listByNamespace(ctx context.Context, kinds []apiResource) error
 	if namespaces, err = s.dropDeniedNamespaces(ctx, namespaces, kinds); err != nil {
 		return err
 	}
+	return s.listEach(ctx, kinds, namespaces)
+}
+
+func (s *search) listEach(ctx context.Context, kinds []apiResource, namespaces []string) error {
 	for _, namespace := range namespaces {
 		if _, err := s.list(ctx, kinds, "--namespace="+namespace); err != nil {
 			return err
@@ -161,8 +227,8 @@ func (s *search) listByNamespace(ctx context.Context, kinds []apiResource) error
 }
 
 func (s *search) listNamespaces(ctx context.Context) ([]string, error) {
-	if declared := s.settings.GetNamespaces(); len(declared) > 0 {
-		return slices.Compact(slices.Sorted(slices.Values(declared))), nil
+	if declared := s.declaredNamespaces(); len(declared) > 0 {
+		return declared, nil
 	}
 	out, err := s.inspector.run(ctx, s.settings.GetName(), command{timeout: batchTimeout,
 		arguments: []string{"get", "namespaces", "--output=jsonpath={.items[*].metadata.name}"}})

@@ -4,13 +4,9 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
-
-	"github.com/fairlead/fairlead/proto/cats"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 const availabilityTemplate = `{range .items[*]}{.metadata.name}={.status.conditions[?(@.type=="Available")].status} {end}`
@@ -28,16 +24,6 @@ type apiResource struct {
 
 // argument returns the name that kubectl cannot confuse with a resource of another group.
 func (r apiResource) argument() string { return r.Resource + "." + r.Version + "." + r.Group }
-
-// isSelectedBy reports whether an account includes the kind.
-func (r apiResource) isSelectedBy(settings *linkv1.Account) bool {
-	own := cats.TypeOf(r.GroupVersion().String(), r.kind)
-	matches := func(kind string) bool { return cats.ParseType(kind).Equal(own) }
-	if len(settings.GetKinds()) > 0 {
-		return slices.ContainsFunc(settings.GetKinds(), matches)
-	}
-	return !slices.ContainsFunc(settings.GetOmitKinds(), matches)
-}
 
 // isEvent reports whether the resources are events, which are numerous and never deployed.
 func (r apiResource) isEvent() bool {

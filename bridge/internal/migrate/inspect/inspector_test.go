@@ -45,6 +45,7 @@ func TestInspector_WithRealKubectl(t *testing.T) {
 			t.Run("cluster", f.testCluster)
 			t.Run("inaccessible cluster", f.testInaccessibleCluster)
 			t.Run("deployed", f.testDeployed)
+			t.Run("missing namespaces", f.testMissingNamespaces)
 			t.Run("denied", f.testDenied)
 			t.Run("unavailable API", f.testUnavailableAPI)
 		})
@@ -109,8 +110,8 @@ func (f *fixture) testInaccessibleCluster(t *testing.T) {
 		if cluster, err := inspector.Cluster(t.Context(), "prod"); err == nil || cluster.DefaultNamespace != "shop" {
 			t.Errorf("%s: got %+v and %v, want the namespace shop and an error", name, cluster, err)
 		}
-		if _, err := inspector.Deployed(t.Context(), &linkv1.Account{}); err == nil {
-			t.Errorf("%s: Deployed succeeded", name)
+		if _, err := inspector.Contents(t.Context(), &linkv1.Account{}); err == nil {
+			t.Errorf("%s: Contents succeeded", name)
 		}
 		if _, err := inspector.Denied(t.Context(), "prod", []*linkv1.Access{{Verb: "get"}}); err == nil {
 			t.Errorf("%s: Denied succeeded", name)
@@ -134,17 +135,18 @@ func (f *fixture) testDeployed(t *testing.T) {
 	}{
 		"everything":    {&linkv1.Account{}, nil, []string{role, secret, web, custom}, 3},
 		"no labels":     {&linkv1.Account{NamingStrategy: "own"}, nil, []string{role, secret, web, custom}, 3},
-		"one namespace": {&linkv1.Account{Namespaces: []string{"other"}}, nil, []string{role, secret}, 3},
-		"one kind":      {&linkv1.Account{Kinds: []string{"Service.example.com"}}, nil, []string{custom}, 3},
-		"nothing":       {&linkv1.Account{Kinds: []string{"job"}}, nil, nil, 3},
+		"one namespace": {&linkv1.Account{Namespaces: []string{"other"}}, nil, []string{role, secret}, 4},
+		"default namespace": {&linkv1.Account{Namespaces: []string{"other"}, DefaultNamespace: "shop"}, nil,
+			[]string{role, secret, web, custom}, 5},
+		"cached kinds": {&linkv1.Account{Kinds: []string{"job"}}, nil, []string{role, secret, web, custom}, 3},
 		"omissions": {&linkv1.Account{OmitNamespaces: []string{"other"}, OmitKinds: []string{"deployment"}}, nil,
-			[]string{role, custom}, 3},
-		"role binding":       {&linkv1.Account{Namespaces: []string{"shop", "other"}}, limited, []string{web}, 5},
+			[]string{role, web, custom}, 3},
+		"role binding":       {&linkv1.Account{Namespaces: []string{"shop", "other"}}, limited, []string{web}, 7},
 		"unknown namespaces": {&linkv1.Account{}, limited, []string{web}, 5},
 	} {
-		resources, err := f.inspector(t, c.flags...).Deployed(t.Context(), c.settings)
+		contents, err := f.inspector(t, c.flags...).Contents(t.Context(), c.settings)
 		var got []string
-		for _, r := range resources {
+		for _, r := range contents.Deployed {
 			got = append(got, resourcePath(r))
 		}
 		if err != nil || !slices.Equal(got, c.want) || f.commands != c.commands {
@@ -160,16 +162,51 @@ func (f *fixture) testDenied(t *testing.T) {
 		{Verb: "get", Resource: "pods", Namespace: "shop"},
 		{Verb: "get", Resource: "pods/log", Namespace: "shop"},
 	}
-	denied, err := f.inspector(t, "--as=limited").Denied(t.Context(), "prod", slices.Repeat(access, 10))
-	must.NoError(t, err)
-	if !slices.Equal(denied, slices.Repeat(access[1:3], 10)) || f.commands != 1 {
-		t.Errorf("got %v in %d commands", denied, f.commands)
+	for _, count := range []int{1, maxReviews} { // The rules decide the long list.
+		denied, err := f.inspector(t, "--as=limited").Denied(t.Context(), "prod", slices.Repeat(access, count))
+		must.NoError(t, err)
+		if !slices.Equal(denied, slices.Repeat(access[1:3], count)) || f.commands != 1 {
+			t.Errorf("got %d denials in %d commands, want %d in 1", len(denied), f.commands, 2*count)
+		}
+	}
+}
+
+func (f *fixture) testMissingNamespaces(t *testing.T) {
+	settings := &linkv1.Account{Namespaces: []string{"shop", "gone"}, DefaultNamespace: "spinnaker"}
+	for flag, want := range map[string][]string{"--namespace=shop": {"gone", "spinnaker"}, "--as=limited": nil} {
+		contents, err := f.inspector(t, flag).Contents(t.Context(), settings)
+		must.NoError(t, err)
+		if !slices.Equal(contents.MissingNamespaces, want) {
+			t.Errorf("%s: got %q, want %q", flag, contents.MissingNamespaces, want)
+		}
+	}
+}
+
+func TestDenied_ReviewsWhatRulesDoNotDecide(t *testing.T) {
+	const allowsAll = `"resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}]`
+	access := slices.Repeat([]*linkv1.Access{{Verb: "get", Resource: "pods"}}, maxDirectReviews+1)
+	cluster := fakeplugin.Cluster{IsDenied: func(*linkv1.Access) bool { return true }}
+	for name, rules := range map[string]*clouddriverv1.InspectionResult{
+		"a plugin of 0.6.0": {Problem: "the plugin runs only read-only commands"},
+		"a webhook":         {Stdout: []byte(`{"incomplete": true, ` + allowsAll + `}`)},
+		"a missing role":    {Stdout: []byte(`{"evaluationError": "not found", ` + allowsAll + `}`)},
+		"no output":         {},
+	} {
+		inspector := New(runnerFunc(func(i *clouddriverv1.Inspection) *clouddriverv1.InspectionResult {
+			if strings.Contains(i.GetStdin(), "SelfSubjectRulesReview") {
+				return rules
+			}
+			return cluster.Inspect(i)
+		}))
+		if denied, err := inspector.Denied(t.Context(), "prod", access); err != nil || len(denied) != len(access) {
+			t.Errorf("%s: got %d denials and %v, want %d", name, len(denied), err, len(access))
+		}
 	}
 }
 
 func (f *fixture) testUnavailableAPI(t *testing.T) {
 	deployed := func() error {
-		_, err := f.inspector(t).Deployed(t.Context(), &linkv1.Account{Kinds: []string{"job"}})
+		_, err := f.inspector(t).Contents(t.Context(), &linkv1.Account{})
 		return err
 	}
 	f.retry(t, "apply", "--validate=false", "--filename=testdata/unavailable.yml")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/migrate/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/kubeconfig"
@@ -35,6 +36,7 @@ func newArmoryOwner(step Step, cache *definitions.Cache) *armoryOwner {
 	if !o.hasSameAccess {
 		o.warn("Armory does not store its access, so the agent is expected to have all that views and cached " +
 			"resources need")
+		o.warn("gained access was not checked; compare the agent's RBAC rules with those of Armory's agent")
 		o.warn("kinds that Armory does not cache, by default including ConfigMaps and Secrets, were not checked")
 	}
 	return o
@@ -47,9 +49,9 @@ func (o *armoryOwner) Describe(context.Context, string) (*linkv1.Account, []stri
 	return o.account, nil, nil
 }
 
-// Deployed implements handover.Owner.
-func (o *armoryOwner) Deployed(context.Context, *linkv1.Account) ([]*linkv1.DeployedResource, error) {
-	return o.deployed, nil
+// Contents implements handover.Owner.
+func (o *armoryOwner) Contents(context.Context, *linkv1.Account) (inspect.Contents, error) {
+	return inspect.Contents{Deployed: o.deployed}, nil
 }
 
 // Denied implements handover.Owner. A comparison asks only about access that the agent lacks, which the same identity

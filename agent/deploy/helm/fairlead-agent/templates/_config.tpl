@@ -34,15 +34,26 @@
 {{- if hasKey $names .name -}}{{- fail (printf "accounts: duplicate account %q" .name) -}}{{- end -}}
 {{- $_ := set $names .name true -}}
 {{- if and $.Values.rbac.create $.Values.rbac.namespaces .serviceAccount -}}
-{{- if not (and .namespaces .onlyNamespacedResources) -}}
-{{- fail (printf "accounts: %q must set namespaces and onlyNamespacedResources: true, because rbac.namespaces grants only namespaced Roles" .name) -}}
+{{- if eq (toString .onlyNamespacedResources) "false" -}}
+{{- fail (printf "accounts: %q must not disable onlyNamespacedResources, because rbac.namespaces grants only namespaced Roles" .name) -}}
 {{- end -}}
 {{- range $namespace := .namespaces -}}
-{{- if not (has $namespace $.Values.rbac.namespaces) -}}
+{{- /* A namespace that does not exist cannot have a Role. */ -}}
+{{- $isCovered := has $namespace $.Values.rbac.namespaces -}}
+{{- if and (not $isCovered) (include "fairlead-agent.mayHaveNamespace" (dict "root" $ "name" $namespace)) -}}
 {{- fail (printf "accounts: namespace %q is not in rbac.namespaces, so the agent would have no permissions in it" $namespace) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Not empty unless the namespace .name is known not to exist. */}}
+{{- define "fairlead-agent.mayHaveNamespace" -}}
+{{- if not (include "fairlead-agent.hasCluster" .root) -}}
+true
+{{- else if lookup "v1" "Namespace" "" .name -}}
+true
 {{- end -}}
 {{- end }}
 
@@ -90,6 +101,10 @@ every release looks new, so there is no default. Agents of 0.4 and earlier rejec
 {{- $account := deepCopy . -}}
 {{- $own := and $.Values.kubeconfigSecret (not (or .serviceAccount .kubeconfigFile)) -}}
 {{- if or $own (hasKey $.Values.kubeconfigs .name) }}{{- $_ := set $account "kubeconfigFile" (printf "/kubeconfigfiles/%s" .name) }}{{- end -}}
+{{- if and $.Values.rbac.create $.Values.rbac.namespaces .serviceAccount -}}
+{{- $_ := set $account "namespaces" (default $.Values.rbac.namespaces .namespaces) -}}
+{{- $_ := set $account "onlyNamespacedResources" true -}}
+{{- end -}}
 {{- $accounts = append $accounts $account -}}
 {{- end -}}
 {{- $kubernetes := dict "accounts" $accounts -}}
@@ -114,7 +129,8 @@ an account is removed from Clouddriver only if the running agent sees the remova
 
 {{/* The RBAC level for the agent's service account. None is needed unless an account uses the agent's own cluster. */}}
 {{- define "fairlead-agent.level" -}}
-{{- if contains "serviceAccount: true" (include "fairlead-agent.config" .) }}{{ .Values.rbac.level }}{{ end -}}
+{{- $usesOwnCluster := contains "serviceAccount: true" (include "fairlead-agent.config" .) -}}
+{{- if and $usesOwnCluster (ne .Values.rbac.level "none") }}{{ .Values.rbac.level }}{{ end -}}
 {{- end }}
 
 {{/* Whether the agent needs its own cluster's API server: to serve that cluster, to read or write Secrets, or to log in to Vault.

@@ -66,9 +66,18 @@ func (h *ReplacementHandler) AllowReplacement(ctx context.Context,
 	return connect.NewResponse(&adminv1.AllowReplacementResponse{}), nil
 }
 
-// PrepareJoin returns the settings that a token's agent inherits, as JSON. It returns an error if a built-in account
-// would keep the agent out.
-func (h *ReplacementHandler) PrepareJoin(ctx context.Context, r *adminv1.CreateTokenRequest) (string, error) {
+// PrepareJoin returns the settings that a token's agent inherits, as JSON, and its RBAC values. It returns an error if
+// a built-in account would keep the agent out.
+func (h *ReplacementHandler) PrepareJoin(ctx context.Context,
+	r *adminv1.CreateTokenRequest) (settings, rbacValues string, err error) {
+	if settings, err = h.prepareSettings(ctx, r); settings == "" || err != nil {
+		return "", "", err
+	}
+	rbacValues, err = h.Handover.InheritedRBAC(ctx, r.GetAccounts()[0])
+	return settings, rbacValues, handoverError(err)
+}
+
+func (h *ReplacementHandler) prepareSettings(ctx context.Context, r *adminv1.CreateTokenRequest) (string, error) {
 	if len(r.GetAccounts()) != 1 {
 		return "", connect.NewError(connect.CodeInvalidArgument,
 			errors.New("declared_permissions requires exactly one account"))

@@ -43,8 +43,8 @@ type TrustManager interface {
 type IdentitiesHandler struct {
 	Tokens *identity.TokenManager
 	Trust  TrustManager
-	// PrepareJoin validates a token request that has declared permissions, and returns the inherited settings.
-	PrepareJoin func(context.Context, *adminv1.CreateTokenRequest) (string, error)
+	// PrepareJoin validates a token request that has declared permissions, and returns what its agent inherits.
+	PrepareJoin func(context.Context, *adminv1.CreateTokenRequest) (settings, rbacValues string, err error)
 	Log         *slog.Logger
 }
 
@@ -68,10 +68,10 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 	if err := spec.Validate(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	var inherited string
+	var inherited, rbacValues string
 	if m.GetDeclaredPermissions() != nil {
 		var err error
-		if inherited, err = i.PrepareJoin(ctx, m); err != nil {
+		if inherited, rbacValues, err = i.PrepareJoin(ctx, m); err != nil {
 			return nil, err
 		}
 	}
@@ -80,7 +80,7 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	return connect.NewResponse(&adminv1.CreateTokenResponse{Id: id, Token: text, CaPin: i.Trust.Pin(),
-		InheritedSettings: inherited}), nil
+		InheritedSettings: inherited, RbacValues: rbacValues}), nil
 }
 
 // ListTokens returns the metadata of the tokens whose accounts the caller can see.

@@ -34,6 +34,8 @@ type Match struct {
 	// BuiltInCluster and DefaultNamespace are those of the built-in account.
 	BuiltInCluster   []string `json:"builtInCluster,omitempty"`
 	DefaultNamespace string   `json:"defaultNamespace,omitempty"`
+	// RBACValues holds the Helm values with which a repeated join keeps the account's access. It can be empty.
+	RBACValues string `json:"rbacValues,omitempty"`
 }
 
 // Approval is the reservation of an account, with its handover.

@@ -45,6 +45,8 @@ type Account struct {
 	Owner Owner `json:"owner,omitempty"`
 	// Settings is the result of EncodeSettings. It is empty if the settings are unknown.
 	Settings json.RawMessage `json:"settings,omitempty"`
+	// Cache is nil if the plugin is too old to report it.
+	Cache *CacheSettings `json:"cache,omitempty"`
 
 	// isOnlyCached is true if the account is known only from its cached rows.
 	isOnlyCached bool

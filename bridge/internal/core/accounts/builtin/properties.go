@@ -58,6 +58,8 @@ func Properties() map[string]Property {
 		"oauthServiceAccount": credentials,
 		"serviceAccount":      credentials,
 
+		"cache": irrelevant("it has Clouddriver's global settings; a handover compares them with the caching policy"),
+
 		"cacheIntervalSeconds": polling,
 		"cacheThreads":         polling,
 		"streamingCaching":     polling,

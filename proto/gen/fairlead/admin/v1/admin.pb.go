@@ -3315,8 +3315,11 @@ type CreateTokenResponse struct {
 	// With inherit, the settings of the account that the agent takes over, as a JSON object in the format of the agent
 	// configuration. Empty for a new account.
 	InheritedSettings string `protobuf:"bytes,4,opt,name=inherited_settings,json=inheritedSettings,proto3" json:"inherited_settings,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// With inherited_settings, the Helm values, in YAML, that grant the agent the account's access. Empty if that access
+	// is unknown.
+	RbacValues    string `protobuf:"bytes,5,opt,name=rbac_values,json=rbacValues,proto3" json:"rbac_values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateTokenResponse) Reset() {
@@ -3373,6 +3376,13 @@ func (x *CreateTokenResponse) GetCaPin() string {
 func (x *CreateTokenResponse) GetInheritedSettings() string {
 	if x != nil {
 		return x.InheritedSettings
+	}
+	return ""
+}
+
+func (x *CreateTokenResponse) GetRbacValues() string {
+	if x != nil {
+		return x.RbacValues
 	}
 	return ""
 }
@@ -6979,7 +6989,7 @@ type HandoverComparison struct {
 	// The number of deployed resources whose dry run passed, and the number of access reviews.
 	DryRuns       uint32 `protobuf:"varint,3,opt,name=dry_runs,json=dryRuns,proto3" json:"dry_runs,omitempty"`
 	AccessReviews uint32 `protobuf:"varint,4,opt,name=access_reviews,json=accessReviews,proto3" json:"access_reviews,omitempty"`
-	// The Helm values, in YAML, that grant the missing access.
+	// The Helm values, in YAML, that resolve the differences in access.
 	RbacValues string `protobuf:"bytes,5,opt,name=rbac_values,json=rbacValues,proto3" json:"rbac_values,omitempty"`
 	// Observations that block nothing, such as fields that the API server drops.
 	Warnings      []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -7061,7 +7071,7 @@ func (x *HandoverComparison) GetWarnings() []string {
 
 type HandoverDifference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "cluster", "access", "dry-run", "unchecked", or the name of an account setting, such as "namespaces".
+	// "cluster", "access", "gained-access", "cache", "dry-run", "unchecked", or the name of an account setting.
 	Subject       string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
 	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	Fix           string `protobuf:"bytes,3,opt,name=fix,proto3" json:"fix,omitempty"`
@@ -14129,12 +14139,14 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04uses\x18\x04 \x01(\rR\x04uses\x12\x12\n" +
 	"\x04role\x18\x05 \x01(\tR\x04role\x12X\n" +
 	"\x14declared_permissions\x18\x06 \x01(\v2%.fairlead.admin.v1.AccountPermissionsR\x13declaredPermissions\x12\x18\n" +
-	"\ainherit\x18\a \x01(\bR\ainherit\"\x81\x01\n" +
+	"\ainherit\x18\a \x01(\bR\ainherit\"\xa2\x01\n" +
 	"\x13CreateTokenResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x15\n" +
 	"\x06ca_pin\x18\x03 \x01(\tR\x05caPin\x12-\n" +
-	"\x12inherited_settings\x18\x04 \x01(\tR\x11inheritedSettings\"\x13\n" +
+	"\x12inherited_settings\x18\x04 \x01(\tR\x11inheritedSettings\x12\x1f\n" +
+	"\vrbac_values\x18\x05 \x01(\tR\n" +
+	"rbacValues\"\x13\n" +
 	"\x11ListTokensRequest\"F\n" +
 	"\x12ListTokensResponse\x120\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x18.fairlead.admin.v1.TokenR\x06tokens\"\xb8\x03\n" +

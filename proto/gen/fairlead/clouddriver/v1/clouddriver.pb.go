@@ -3336,6 +3336,7 @@ type BuiltInAccount struct {
 	Owner BuiltInAccount_Owner `protobuf:"varint,4,opt,name=owner,proto3,enum=fairlead.clouddriver.v1.BuiltInAccount_Owner" json:"owner,omitempty"`
 	// A Kubernetes account's ManagedAccount in JSON, in which the credentials are null. Unset if it is unknown.
 	// It also has defaultNamespace if Clouddriver itself gives a namespace to operations without one, as 2026.4 does.
+	// Plugins later than 0.6.0 add cache, which has Clouddriver's global settings kubernetes.cache.
 	Properties    *structpb.Struct `protobuf:"bytes,5,opt,name=properties,proto3" json:"properties,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -57,7 +57,7 @@ public final class AccountHooks {
     Beans.register(beans, "fairleadReloader", AccountReloader.class, this::createReloader);
     Beans.register(beans, "fairleadBuiltInReporter", BuiltInReporter.class,
         () -> new BuiltInReporter(bridge, watcher(), clouddriverAccounts::ownerOf, clouddriverAccounts::otherAccounts,
-            clouddriver::otherProviderAccounts));
+            clouddriver::otherProviderAccounts, clouddriver::cacheSettings));
   }
 
   /** Returns the holder of the bridge's account list. The first call creates that bean. */

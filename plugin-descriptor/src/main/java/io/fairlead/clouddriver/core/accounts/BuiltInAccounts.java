@@ -38,6 +38,7 @@ final class BuiltInAccounts {
   private final Map<Source, List<?>> definitions = new EnumMap<>(Source.class);
   private final Map<Source, List<JsonNode>> messages = new EnumMap<>(Source.class);
   private final Map<Source, Set<String>> foldedNames = new EnumMap<>(Source.class);
+  private JsonNode cacheSettings;
 
   /**
    * Replaces the accounts of a source: Kubernetes definitions, or the credentials of other providers. Reports whether
@@ -98,10 +99,28 @@ final class BuiltInAccounts {
     return messages.containsKey(Source.CONFIGURED);
   }
 
+  /** Sets Clouddriver's global cache settings, which are reported with the properties of each account. */
+  synchronized void setCacheSettings(Object settings) {
+    cacheSettings = BridgeClient.JSON.valueToTree(settings);
+  }
+
   /** Returns the protocol's {@code BuiltInAccount} messages. */
   synchronized List<JsonNode> toMessages() {
-    return messages.values().stream().flatMap(List::stream).distinct()
+    return messages.values().stream().flatMap(List::stream).distinct().map(this::withCacheSettings)
         .sorted(Comparator.comparing(a -> a.path("name").asText())).collect(Collectors.toList());
+  }
+
+  private JsonNode withCacheSettings(JsonNode message) {
+    if (!message.has("properties")) {
+      return message;
+    }
+    ObjectNode properties = BridgeClient.JSON.createObjectNode();
+    properties.setAll((ObjectNode) message.get("properties"));
+    properties.set("cache", cacheSettings);
+
+    ObjectNode copy = BridgeClient.JSON.createObjectNode();
+    copy.setAll((ObjectNode) message);
+    return copy.set("properties", properties);
   }
 
   private static JsonNode toMessage(Source source, Object account) {

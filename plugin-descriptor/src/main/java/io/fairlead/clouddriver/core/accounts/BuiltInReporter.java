@@ -39,6 +39,7 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
   private final AccountWatcher accounts;
   private final Function<String, Owner> owners;
   private final Supplier<? extends Collection<?>> otherSources, otherProviders;
+  private final Supplier<?> cacheSettings;
   private final Thread thread = new Thread(this, "fairlead-owners");
   private final Thread scanner = new Thread(this::pollUntilStopped, "fairlead-built-in");
   private volatile boolean stopped;
@@ -50,12 +51,14 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
   private String digest = "";
 
   BuiltInReporter(BridgeClient bridge, AccountWatcher accounts, Function<String, Owner> owners,
-      Supplier<? extends Collection<?>> otherSources, Supplier<? extends Collection<?>> otherProviders) {
+      Supplier<? extends Collection<?>> otherSources, Supplier<? extends Collection<?>> otherProviders,
+      Supplier<?> cacheSettings) {
     this.bridge = bridge;
     this.accounts = accounts;
     this.owners = owners;
     this.otherSources = otherSources;
     this.otherProviders = otherProviders;
+    this.cacheSettings = cacheSettings;
   }
 
   /** Sends a report if one is due. It only logs a failure, which is expected with an older bridge. */
@@ -78,6 +81,7 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
       report(List.of());
       return;
     }
+    accounts.builtIn.setCacheSettings(cacheSettings.get());
     if (accounts.builtIn.update(BuiltInAccounts.Source.OTHER_PROVIDERS, otherProviders.get())) {
       accounts.reloadTentativeAccounts();
     }

@@ -7,6 +7,7 @@ import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
 import java.lang.reflect.InvocationTargetException;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -28,6 +29,7 @@ public final class Clouddriver {
   private static final List<String> MANAGED_ACCOUNTS =
       List.of(KUBERNETES + "config.KubernetesAccountProperties$ManagedAccount",
           KUBERNETES + "config.KubernetesConfigurationProperties$ManagedAccount");
+  private static final String SETTINGS = KUBERNETES + "config.KubernetesConfigurationProperties";
   static final String ACCOUNT_CREDENTIALS = KUBERNETES + "security.KubernetesNamedAccountCredentials";
   public static final String CREDENTIALS = KUBERNETES + "security.KubernetesCredentials";
   public static final String KIND = KUBERNETES + "description.manifest.KubernetesKind";
@@ -132,6 +134,16 @@ public final class Clouddriver {
     } catch (ReflectiveOperationException e) {
       return Optional.empty();
     }
+  }
+
+  /** Returns the settings kubernetes.cache, which are empty before Spinnaker 1.28, or null if they are unknown. */
+  public Object cacheSettings() {
+    Class<?> type = ClassUtils.resolveClassName(SETTINGS, managedAccount.getClassLoader());
+    if (!ClassUtils.hasMethod(type, "getCache")) {
+      return Map.of();
+    }
+    Object settings = beans.getBeanProvider(type).getIfUnique();
+    return settings == null ? null : Reflection.callGetter(settings, "getCache");
   }
 
   /** Returns the names of the accounts of all providers, as /credentials lists them. */

@@ -26,7 +26,8 @@ final class Inspections implements SmartInitializingSingleton, DisposableBean, R
   private static final Logger log = LoggerFactory.getLogger(Inspections.class);
   private static final int WORKERS = 4;
   private static final Duration RETRY_DELAY = Duration.ofSeconds(1);
-  private static final Set<String> REVIEW_KINDS = Set.of("List", "SelfSubjectAccessReview");
+  private static final Set<Set<String>> REVIEW_KINDS =
+      Set.of(Set.of("List", "SelfSubjectAccessReview"), Set.of("List", "SelfSubjectRulesReview"));
 
   private final BridgeClient bridge;
   private final BooleanSupplier isConnected;
@@ -140,7 +141,7 @@ final class Inspections implements SmartInitializingSingleton, DisposableBean, R
   }
 
   private static boolean isReviewList(String stdin) throws IOException {
-    return REVIEW_KINDS.equals(Set.copyOf(BridgeClient.JSON.readTree(stdin).findValuesAsText("kind")));
+    return REVIEW_KINDS.contains(Set.copyOf(BridgeClient.JSON.readTree(stdin).findValuesAsText("kind")));
   }
 
   @Override

@@ -8,6 +8,7 @@ import com.netflix.spinnaker.clouddriver.kubernetes.config.KubernetesConfigurati
 import com.netflix.spinnaker.clouddriver.kubernetes.security.KubernetesCredentials;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 
@@ -21,6 +22,7 @@ class ClouddriverAccountsTest {
     ClouddriverAccounts accounts = new ClouddriverAccounts(beans, new Clouddriver(beans));
     CredentialsDefinition account = (CredentialsDefinition) accounts.configuredAccounts().get(0);
     assertEquals("stock", accounts.parser().parse(account).getName());
+    assertEquals(Map.of(), new Clouddriver(beans).cacheSettings());
     ManagedAccount nameless = new ManagedAccount();
     nameless.name = "";
     assertEquals("Account name for Kubernetes provider missing.",

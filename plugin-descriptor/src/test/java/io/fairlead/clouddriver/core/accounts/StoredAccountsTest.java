@@ -45,7 +45,7 @@ class StoredAccountsTest extends StoredAccountsFixture {
     sendListAndAwait(FakeBridge.tentativeList("cloud", "free", "prod", "waiting"), () -> accounts.problem() == null);
     BuiltInReporter reporter = new BuiltInReporter(new BridgeClient(bridge.settings()), accounts,
         name -> Set.of("cloud", "free", "prod").contains(name) ? Owner.OWNER_AGENT : Owner.OWNER_UNSPECIFIED,
-        List::of, () -> List.of(aws));
+        List::of, () -> List.of(aws), Map::of);
     reporter.poll();
     assertEquals(0, bridge.builtInReports.size(), "reported before Clouddriver loaded its accounts");
     assertEquals("prod free waiting", namesLoadedDuring(() -> {}));
@@ -63,8 +63,8 @@ class StoredAccountsTest extends StoredAccountsFixture {
     List<Boolean> renewals = new CopyOnWriteArrayList<>(List.of(true, false));
     bridge.handle("RenewBuiltInReport", request -> "{\"renewed\":" + renewals.remove(0) + "}");
     Map<String, Owner> owners = new TreeMap<>(Map.of("prod", Owner.OWNER_BUILT_IN));
-    BuiltInReporter reporter =
-        new BuiltInReporter(new BridgeClient(bridge.settings()), accounts, owners::get, List::of, List::of);
+    BuiltInReporter reporter = new BuiltInReporter(new BridgeClient(bridge.settings()), accounts, owners::get, List::of,
+        List::of, Map::of);
 
     reporter.poll();
     reporter.poll();

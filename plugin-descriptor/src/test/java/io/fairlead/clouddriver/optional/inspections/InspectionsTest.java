@@ -56,6 +56,15 @@ class InspectionsTest {
   }
 
   @Test
+  void runsReviews() throws Exception {
+    request.put("arguments", List.of("create", "--filename=-"));
+    for (String kind : List.of("SelfSubjectAccessReview", "SelfSubjectRulesReview")) {
+      request.put("stdin", "{\"kind\": \"List\", \"items\": [{\"kind\": \"" + kind + "\"}]}");
+      assertFalse(runScript("cat").has("problem"), kind);
+    }
+  }
+
+  @Test
   void quotesNoCredentials() throws Exception {
     JsonNode notStarted = inspect(() -> List.of(dir.resolve("missing").toString(), "--token=hunter2"));
     assertFalse(notStarted.get("problem").asText().contains("hunter2"));
