@@ -52,6 +52,7 @@ func TestMoveStates_AreNoProblem(t *testing.T) {
 		rolledBack <- out
 	}()
 	f.expectMovingAccount("Returning")
+	f.expectOutput(cmdutil.ExitNotFound, "account resume *", "no paused or released account matches")
 	f.expectOutput(cmdutil.ExitFailed, "account resync prod", "is returning")
 	resume()
 	if out := <-rolledBack; !strings.Contains(out, "1 of 1 accounts rolled back") {
@@ -77,4 +78,16 @@ func TestMoveProgress_ShowsTeamOnlyItsAccounts(t *testing.T) {
 	if strings.Contains(out, "other") {
 		t.Errorf("a team sees another account:\n%s", out)
 	}
+}
+
+func TestMoveProgress_NamesWhatBlockedThePlan(t *testing.T) {
+	t.Parallel()
+	f, _ := newHandoverFixture(t)
+	elsewhere := matchingProd()
+	elsewhere.Cluster = []string{"uid:other"} // Only a comparison finds this.
+	f.ConnectWaitingAgent("own", elsewhere)
+	f.awaitOutput("status", "1 waiting to be compared and moved")
+
+	f.awaitOutput("adopt", "prod blocked")
+	f.awaitOutput("status", "1 waiting, but blocked by cluster (1)")
 }

@@ -13,7 +13,7 @@ import (
 // step is how far a built-in account has moved. Except for stepMoved, it is a value of UnmovedAccounts.reason.
 type step string
 
-// There is no step for "ready", because the plan of "fairlead adopt" stores no result.
+// There is no step for "ready", because access can change after a plan.
 const (
 	stepNoAgent   step = "no_agent"
 	stepRejected  step = "rejected"

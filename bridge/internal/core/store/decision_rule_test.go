@@ -22,7 +22,7 @@ var routineWrites = map[string]string{
 		ReplaceAgents RestoreTokenKey UpdateDeclaration`,
 	"it is a heartbeat or a periodic report": `AdvanceMark HeartbeatRollout LastLoss LastRestore MarkTokensUsed
 		PutBuiltInReport PutScanResult RecordBridgeHeartbeat RecordPipelinePause RecordTaskPolls RegisterBridge
-		RenewBuiltInReport RequireTaskPoll SetEncryptionKeyIDs UnregisterBridge`,
+		RenewBuiltInReport RequireTaskPoll SetEncryptionKeyIDs SetPlanBlockers UnregisterBridge`,
 	"it is a lease or a request that expires": `AcquireRoleSync AcquireScanLease AcquireTaskLeases AddAgentUpgrade
 		BlockNewAccounts CreateRoleSync CreateTaskLease DeleteAgentUpgrade DeleteRoleSync DisconnectAgent
 		ReleaseScanLeases SaveTaskLease UnblockNewAccounts UpdateRoleSync UpdateTaskLeases`,

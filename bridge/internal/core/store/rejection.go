@@ -21,6 +21,8 @@ type Rejection struct {
 	Verdict reasoncode.Code
 	// Blockers has the comma-separated subjects of the differences that keep the agent waiting.
 	Blockers string
+	// PlanBlockers is like Blockers for the last comparison. Only SetPlanBlockers writes it, and a new verdict clears it.
+	PlanBlockers string
 	// RejectedAt is when the bridge rejected the account, in Unix milliseconds.
 	RejectedAt int64
 	// BridgeDead is true if the rejecting bridge no longer sends heartbeats.
@@ -32,13 +34,13 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 	type row struct {
 		Rejection
 
-		code, verdict, blockers sql.NullString
+		code, verdict, blockers, planBlockers sql.NullString
 	}
 	rows, err := queryList(ctx, s, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, r.load_failure,
- r.verdict, r.blockers, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
+ r.verdict, r.blockers, r.plan_blockers, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
  FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(r *row) []any {
 		return []any{&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.RejectedAt, &r.code, &r.verdict,
-			&r.blockers, &r.BridgeDead}
+			&r.blockers, &r.planBlockers, &r.BridgeDead}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list rejected accounts: %w", err)
@@ -49,6 +51,7 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 		r.Verdict = decodeReasonCode(r.verdict, r.Reason)
 		if r.Verdict != "" {
 			r.Blockers = r.blockers.String
+			r.PlanBlockers = r.planBlockers.String
 		}
 		list = append(list, r.Rejection)
 	}
@@ -70,9 +73,19 @@ func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
 				strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, ?)`, len(part))[2:]+
 				s.pick("", ` ON CONFLICT (bridge, identity, account) DO UPDATE SET agent = excluded.agent,
  reason = excluded.reason, since = excluded.since, load_failure = excluded.load_failure,
- verdict = excluded.verdict, blockers = excluded.blockers`), args...); err != nil {
+ verdict = excluded.verdict, blockers = excluded.blockers, plan_blockers = NULL`), args...); err != nil {
 			return fmt.Errorf("cannot store rejected accounts: %w", err)
 		}
+	}
+	return nil
+}
+
+// SetPlanBlockers records what a comparison has found for the agents that wait for an account. It scans the table,
+// which has only the accounts that are not accepted.
+func (s *Store) SetPlanBlockers(ctx context.Context, account, blockers string) error {
+	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_refused SET plan_blockers = ? WHERE account = ?`, blockers, account)
+	if err != nil {
+		return fmt.Errorf("cannot store the result of comparing account %q: %w", account, err)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
@@ -104,7 +105,9 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 		return nil, errClouddriverDown
 	}
 	if r.Definition == nil {
-		return p.compareAll(ctx, r.Candidates).approve(p.approved), nil
+		c := p.compareAll(ctx, r.Candidates).approve(p.approved)
+		s.recordBlockers(ctx, r.Name, c)
+		return c, nil
 	}
 	if !slices.ContainsFunc(eligible, rejectsDefaultNamespace) {
 		if err := r.Definition.InheritDefaultNamespace(p.account.GetDefaultNamespace()); err != nil {
@@ -112,6 +115,13 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 		}
 	}
 	return p.compareFirst(ctx, *r.Definition, eligible).approve(p.approved), nil
+}
+
+// recordBlockers lets "fairlead status" name what keeps an account waiting. The comparison does not depend on that.
+func (s *Service) recordBlockers(ctx context.Context, name string, c *Comparison) {
+	if err := s.opts.Store.SetPlanBlockers(ctx, name, strings.Join(c.Blockers(), ",")); err != nil {
+		s.opts.Log.Warn("failed to record the result of a comparison", "account", name, "error", err)
+	}
 }
 
 func rejectsDefaultNamespace(agent store.Agent) bool {

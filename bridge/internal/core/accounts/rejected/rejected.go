@@ -242,6 +242,7 @@ func (a *Tracker) diffRows(rows []store.Rejection) (all, put, drop []store.Rejec
 	for _, r := range rows {
 		k := rejectionKey{r.Identity, r.Account}
 		desiredRow, isLocal := desired[k]
+		desiredRow.PlanBlockers = r.PlanBlockers // Any bridge can write them.
 		switch isLocal = isLocal && r.Bridge == a.bridgeName; {
 		case r.Bridge != a.bridgeName && !r.BridgeDead:
 			all = append(all, r)
@@ -288,7 +289,7 @@ func (a *Tracker) List() []Account {
 			Identity:    r.Identity,
 			LoadFailure: r.LoadFailure,
 			IsWaiting:   a.isWaiting(r),
-			Blockers:    strings.FieldsFunc(r.Blockers, func(c rune) bool { return c == ',' }),
+			Blockers:    blockersOf(r),
 			Since:       time.UnixMilli(r.RejectedAt),
 		})
 	}
@@ -296,6 +297,13 @@ func (a *Tracker) List() []Account {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.Since.Compare(b.Since))
 	})
 	return list
+}
+
+// blockersOf returns the sorted subjects from the verdict and from the last comparison.
+func blockersOf(r store.Rejection) []string {
+	subjects := strings.FieldsFunc(r.Blockers+","+r.PlanBlockers, func(c rune) bool { return c == ',' })
+	slices.Sort(subjects)
+	return slices.Compact(subjects)
 }
 
 func (a *Tracker) isWaiting(r store.Rejection) bool {
