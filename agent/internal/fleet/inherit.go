@@ -23,8 +23,7 @@ func (f *Fleet) applyInherited(served config.Account, inherited *linkv1.Account)
 		return session.ErrRestarting
 	}
 
-	isInheriting := len(m.configured.UnsetSettings) > 0
-	if isInheriting && inherited != nil && !proto.Equal(m.inherited, inherited) {
+	if inherited != nil && !proto.Equal(m.inherited, inherited) {
 		f.log.Info("applying the settings of the built-in account", "account", served.Name)
 		m.inherited = inherited
 		f.updateAccount(m)
@@ -32,7 +31,7 @@ func (f *Fleet) applyInherited(served config.Account, inherited *linkv1.Account)
 		f.notifyChanged()
 	}
 
-	if !isInheriting || proto.Equal(served.Inherited, m.inherited) {
+	if len(m.configured.UnsetSettings) == 0 || proto.Equal(served.Inherited, m.inherited) {
 		return nil
 	}
 	return cmp.Or(m.inheritError, session.ErrRestarting)

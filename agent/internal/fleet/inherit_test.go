@@ -142,3 +142,18 @@ func TestFleet_RejectsInvalidInheritedSettingUntilConfigured(t *testing.T) {
 		}
 	}
 }
+
+func TestFleet_InheritsSettingThatIsRemovedFromCompleteConfiguration(t *testing.T) {
+	t.Parallel()
+	const others = `accountType: t, cacheAllApplicationRelationships: false, cachingPolicies: [], customResources: [],
+debug: false, defaultNamespace: a, environment: e, kinds: [], metrics: false, namespaces: [], namingStrategy: n,
+omitKinds: [], omitNamespaces: [], onlySpinnakerManaged: false, rawResourcesEndpointConfig: {}`
+	p := newInheritingFleet(t, others+", permissions: {}")
+	must.NoError(t, p.account().ApplySettings(nil, parseAccount(t, `{"requiredGroupMembership": ["ops"]}`)))
+
+	p.configure("a", others) // The bridge's verdict does not change, so it is not sent again.
+
+	if d := p.account().Declaration; !slices.Equal(d.GetRequiredGroupMembership(), []string{"ops"}) {
+		t.Errorf("declared %v", d)
+	}
+}

@@ -116,8 +116,7 @@ func (s *Settings) findConflict(d Declaration, now time.Time) (_ settingsConflic
 	}
 
 	conflict := settingsConflict{since: now, storedBy: stored.DeclaringAgent}
-	declared := inherit.Apply(d.Account, stored.Declaration.GetInherited())
-	for _, change := range inherit.Changes(stored.Declaration, s.Accounts.ApplyPolicy(declared)) {
+	for _, change := range inherit.Changes(stored.Declaration, s.Accounts.ApplyPolicy(d.Account)) {
 		if change.AffectsPipelines() {
 			conflict.settings = append(conflict.settings, change.Setting)
 		}
