@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/session/admission"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -16,9 +15,9 @@ func (sess *session) requestAdmission(hello *linkv1.Hello) bool {
 	if sess.ctx.Err() != nil {
 		return false
 	}
-	agent := admission.SizeOfAgent(sess.identity, hello.GetAccounts())
+	agent := admission.NewDeclaration(sess.identity, hello.GetAccounts())
 	if hello.GetAccountsFollow() {
-		agent = capacity.Agent{} // requestResize decides when the accounts arrive.
+		agent = admission.Declaration{} // requestResize decides when the accounts arrive.
 	}
 
 	rejection := sess.ticket.Admit(sess.ctx, agent)
@@ -34,7 +33,7 @@ func (sess *session) requestAdmission(hello *linkv1.Hello) bool {
 
 // requestResize reports whether the session may declare accounts, and closes the session otherwise.
 func (sess *session) requestResize(accounts []*linkv1.Account) bool {
-	agent := admission.SizeOfAgent(sess.identity, accounts)
+	agent := admission.NewDeclaration(sess.identity, accounts)
 	rejection := sess.ticket.Resize(agent)
 	if rejection == nil {
 		return true
@@ -43,7 +42,10 @@ func (sess *session) requestResize(accounts []*linkv1.Account) bool {
 	return false
 }
 
-func (sess *session) closeForRetry(agent capacity.Agent, rejection *admission.RetryError) {
+// IsBusy implements admission.Session.
+func (sess *session) IsBusy() bool { return sess.service.cfg.Router.IsBusy(sess.id) }
+
+func (sess *session) closeForRetry(agent admission.Declaration, rejection *admission.RetryError) {
 	s := sess.service
 	if rejection.IsBridgeFull() {
 		s.rejections.WithLabelValues(rejectedCapacity).Inc()

@@ -71,7 +71,7 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 		{"ready", s.SetReady, healthv1.HealthCheckResponse_SERVING},
 		{"full", func() {
 			must.NoError(t, s.addSession(sess))
-			if err := sess.ticket.Admit(ctx, admission.SizeOfAgent(sess.identity, nil)); err != nil {
+			if err := sess.ticket.Admit(ctx, admission.NewDeclaration(sess.identity, nil)); err != nil {
 				t.Fatal(err)
 			}
 		}, healthv1.HealthCheckResponse_NOT_SERVING},

@@ -88,6 +88,7 @@ func (nt *notifier) handleEvent(n link.Note) {
 		sess.log.Debug("late frame ignored", "account", n.Account, "epoch", n.Epoch, "reason", n.Reason)
 	case link.NoteDraining:
 		cfg.Router.Drain(sess.id)
+		sess.ticket.MarkDraining()
 	case link.NoteAgreed, link.NoteChecked, link.NoteRemembered:
 		// Nothing to do: session.applyEvent handles these three event types completely.
 	}

@@ -203,7 +203,7 @@ func (s *Service) registerProcess(sess *session) (previous *session, idConflict 
 
 // addSession registers a pending session, unless the bridge is draining or a limit has been reached.
 func (s *Service) addSession(sess *session) error {
-	ticket, err := s.Admission.Open(sess.identity.Subject())
+	ticket, err := s.Admission.Open(sess, sess.identity.Subject())
 	if err != nil {
 		if !errors.Is(err, admission.ErrBusy) {
 			s.recordRejection(rejectedSession, sess.remoteAddr, err)

@@ -47,7 +47,7 @@ func (sess *session) tick() {
 		sess.service.ticker.schedule(sess, sess.nextTickAt(now))
 	})
 	if leaving {
-		busy := sess.service.cfg.Router.IsBusy(sess.id)
+		busy := sess.IsBusy()
 		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Busy(now, busy) })
 	}
 }

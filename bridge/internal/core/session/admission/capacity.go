@@ -84,6 +84,7 @@ func (c *Controller) Refresh(now time.Time, reports []capacity.Report) {
 	c.peerReports = reports
 	c.hasRoomElsewhere = hasRoomElsewhere
 	c.ledger.Prune(now, c.isWaitingForAgent)
+	c.hasStandby = c.isOutOfRoom() && len(c.listStandbys()) > 0
 	c.waitlist.Prune(now, c.allCapacitiesLocked(), c.waitlistState)
 
 	if !slices.ContainsFunc(capacity.Check(c.allCapacitiesLocked()), problem.Finding.IsProblem) {
@@ -92,6 +93,9 @@ func (c *Controller) Refresh(now time.Time, reports []capacity.Report) {
 		c.capacityProblemSince = now
 	}
 }
+
+// isOutOfRoom reports whether neither this bridge nor another one has room. The caller holds c.mu.
+func (c *Controller) isOutOfRoom() bool { return !c.hasRoomElsewhere && c.capacityLocked().Room() == 0 }
 
 // isWaitingForAgent reports whether an account exists and has no session on any bridge.
 func (c *Controller) isWaitingForAgent(account string) bool {
@@ -105,7 +109,7 @@ func (c *Controller) IsFull() bool {
 	defer c.mu.Unlock()
 	r := c.capacityLocked()
 	if r.Limits.ExceedsMaxSessions(r.Open.Sessions + 1) {
-		return true
+		return !c.hasStandby // A first agent must be able to reach a standby's room.
 	}
 	if r.Reserved.Sessions > 0 {
 		return false // An agent must be able to reach its reservation.

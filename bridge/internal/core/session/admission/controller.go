@@ -4,7 +4,7 @@
 // Invariants:
 //   - A session has a Ticket from its authentication to its end, and is pending until the Ticket is admitted.
 //   - A session that is rejected for lack of room does not use up the rate limit.
-//   - A bridge never evicts an admitted session.
+//   - A bridge evicts only an idle standby replica, and only for an account that has no agent.
 package admission
 
 import (
@@ -68,6 +68,7 @@ type Accounts interface {
 type Directory interface {
 	Sessions(account string) []*store.Agent
 	LastServedAt(account string) time.Time
+	Fence(account string) store.Fence
 }
 
 // Options holds the dependencies and settings of a Controller. A limit of zero means no limit.
@@ -90,6 +91,8 @@ type Controller struct {
 	opts        Options
 	rateLimiter *sessionRateLimiter
 	retries     retryPolicy
+	// standbySearches limits the calls of listStandbys for rejected agents.
+	standbySearches *rate.Limiter
 	// admittedCount lets sessions read the number of admitted sessions under their own locks.
 	admittedCount atomic.Int64
 
@@ -101,6 +104,12 @@ type Controller struct {
 	// ledger tracks the admitted sessions, which must stay within limits.
 	ledger *capacity.Ledger
 	limits capacity.Limits
+	// ticketsBySession holds the admitted sessions. ticketsByAccount holds those in the ledger by declared account.
+	ticketsBySession map[string]*Ticket
+	ticketsByAccount map[string][]*Ticket
+	lastSequence     uint64
+	// hasStandby is true if no bridge had room at the last Refresh, and this bridge had a standby.
+	hasStandby bool
 	// peerReports and hasRoomElsewhere describe the other bridges at the last Refresh.
 	peerReports      []capacity.Report
 	hasRoomElsewhere bool
@@ -115,6 +124,9 @@ func New(opts Options) *Controller {
 		opts:                opts,
 		rateLimiter:         newSessionRateLimiter(),
 		retries:             newRetryPolicy(),
+		standbySearches:     rate.NewLimiter(maxStandbySearchRate, maxStandbySearchRate),
+		ticketsBySession:    map[string]*Ticket{},
+		ticketsByAccount:    map[string][]*Ticket{},
 		sessionsPerIdentity: map[string]int{},
 		pendingPerIdentity:  map[string]int{},
 		ledger:              capacity.NewLedger(),
@@ -133,7 +145,7 @@ func (c *Controller) AdmittedCount() int { return int(c.admittedCount.Load()) }
 
 // Open returns the ticket of a new, pending session. The error is ErrBusy, or the gRPC status for an identity that has
 // too many sessions.
-func (c *Controller) Open(subject string) (*Ticket, error) {
+func (c *Controller) Open(session Session, subject string) (*Ticket, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if limit := c.opts.MaxSessionsPerIdentity; limit > 0 && c.sessionsPerIdentity[subject] >= limit {
@@ -147,5 +159,5 @@ func (c *Controller) Open(subject string) (*Ticket, error) {
 	c.sessionsPerIdentity[subject]++
 	c.pendingPerIdentity[subject]++
 	c.pendingCount++
-	return &Ticket{controller: c, subject: subject}, nil
+	return &Ticket{controller: c, session: session, subject: subject}, nil
 }

@@ -22,6 +22,7 @@ func (fakeFleet) Has(string) bool                { return false }
 func (fakeFleet) Len() int                       { return 0 }
 func (fakeFleet) Sessions(string) []*store.Agent { return nil }
 func (fakeFleet) LastServedAt(string) time.Time  { return time.Time{} }
+func (fakeFleet) Fence(string) store.Fence       { return store.Fence{} }
 
 func newController(maxSessions int) *Controller {
 	return New(Options{MaxSessions: maxSessions, Accounts: fakeFleet{}, Directory: fakeFleet{}, OnChange: func() {}})
@@ -31,7 +32,7 @@ func TestController_LimitsPendingSessions(t *testing.T) {
 	c := newController(0)
 	openUntilBusy := func(subject string) (tickets []*Ticket) {
 		for range maxPendingSessions + 1 {
-			ticket, err := c.Open(subject)
+			ticket, err := c.Open(&fakeSession{}, subject)
 			if errors.Is(err, ErrBusy) {
 				break
 			}
@@ -46,7 +47,7 @@ func TestController_LimitsPendingSessions(t *testing.T) {
 		t.Fatalf("the identities have %d and %d pending sessions", len(first), len(second))
 	}
 	first[0].Close()
-	if first[0].tryAdmit(capacity.Agent{}) {
+	if first[0].tryAdmit(Declaration{}) {
 		t.Error("a session was admitted after it ended")
 	}
 	if added := openUntilBusy("first"); len(added) != 1 {
@@ -59,9 +60,9 @@ func TestReservation_IsReachableWithNewToken(t *testing.T) {
 	c.hasRoomElsewhere = true
 	for _, token := range []string{"old", "new"} {
 		id := identity.Identity{TokenID: token, Patterns: []string{"*"}}
-		ticket, err := c.Open(id.Subject())
+		ticket, err := c.Open(&fakeSession{}, id.Subject())
 		must.NoError(t, err)
-		if !ticket.tryAdmit(SizeOfAgent(id, []*linkv1.Account{{Name: "a"}})) {
+		if !ticket.tryAdmit(NewDeclaration(id, []*linkv1.Account{{Name: "a"}})) {
 			t.Errorf("the %s token was rejected", token)
 		}
 
@@ -122,10 +123,10 @@ func TestAdmission_QueuesBurstAndRejectsExcess(t *testing.T) {
 func TestFindings_DelayWarningThatKilledBridgeCanCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(Options{MemoryLimitBytes: 1, Accounts: fakeFleet{}, Directory: fakeFleet{}, OnChange: func() {}})
-		ticket, err := c.Open("moved")
+		ticket, err := c.Open(&fakeSession{}, "moved")
 		must.NoError(t, err)
 		agent := capacity.Agent{Key: capacity.AgentKey{Account: "a"}, Accounts: 1}
-		if err := ticket.Admit(t.Context(), agent); err != nil {
+		if err := ticket.Admit(t.Context(), Declaration{Agent: agent}); err != nil {
 			t.Fatal(err)
 		}
 		c.Refresh(time.Now(), nil)

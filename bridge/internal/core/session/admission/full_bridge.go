@@ -68,8 +68,10 @@ func (p retryPolicy) delay(now time.Time, agent rejectedAgent) time.Duration {
 	return fullRetryDelay
 }
 
-// rejectForCapacity records that the bridge has no room for an agent, and returns the response.
-func (c *Controller) rejectForCapacity(agent capacity.Agent) *RetryError {
+// rejectForCapacity returns the response to an agent that does not fit. If no other bridge has room either, it makes
+// room for a first agent, and records any other agent as waiting.
+func (c *Controller) rejectForCapacity(d Declaration) *RetryError {
+	agent := d.Agent
 	now := time.Now()
 	peers := c.peerCapacities()
 	rejected := rejectedAgent{
@@ -77,6 +79,10 @@ func (c *Controller) rejectForCapacity(agent capacity.Agent) *RetryError {
 		hasSession:       len(c.opts.Directory.Sessions(agent.Key.Account)) > 0,
 		hasRoomElsewhere: capacity.HasRoom(peers, agent.Load()),
 		hasEmptyBridge:   capacity.FindEmpty(peers) != "",
+	}
+	if !rejected.hasRoomElsewhere && c.makeRoom(d) {
+		reason := describeFullBridge(c.Capacity()) + ". A standby replica will make room, so the agent tries again"
+		return &RetryError{code: codes.ResourceExhausted, Reason: reason, Delay: redirectRetryDelay}
 	}
 	if !rejected.hasRoomElsewhere {
 		c.recordNoRoom(agent)

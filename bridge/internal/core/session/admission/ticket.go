@@ -6,69 +6,107 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/capacity"
+	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+// Session is the session of a Ticket. Only ID is called under the Controller's lock.
+type Session interface {
+	ID() string
+	// IsBusy reports whether the session has operations in progress.
+	IsBusy() bool
+	Drain(to []string, reason string)
+}
+
 // Ticket is the place of one session in a Controller, whose lock guards it.
 type Ticket struct {
 	controller *Controller
+	session    Session
 	subject    string
-	// ledgerEntry is nil unless the session is admitted.
-	ledgerEntry *capacity.Agent
-	isClosed    bool
+	// declaration is nil unless the session is admitted. sequence is its position in the order of admissions.
+	declaration *Declaration
+	sequence    uint64
+	// displacedBy is the first agent that gets the session's room. A displaced session is no longer in the ledger.
+	displacedBy          *capacity.Agent
+	isDraining, isClosed bool
+	// isTooLarge is true if the accounts that followed the Hello did not fit.
+	isTooLarge bool
 }
 
-// SizeOfAgent returns the key and the size of an agent that declares accounts.
-func SizeOfAgent(id identity.Identity, accounts []*linkv1.Account) capacity.Agent {
+// Declaration is what admission knows about an agent's accounts. The zero value means that they follow its Hello.
+type Declaration struct {
+	capacity.Agent
+
+	// names are the declared accounts that the agent's identity may serve.
+	names []string
+}
+
+// NewDeclaration returns the key, the size and the names of an agent that declares accounts.
+func NewDeclaration(id identity.Identity, accounts []*linkv1.Account) Declaration {
 	accounts = accounts[:min(len(accounts), limits.AccountsPerAgent)] // The state machine rejects more.
-	agent := capacity.Agent{Key: capacity.AgentKey{Subject: id.Subject()}, Accounts: len(accounts)}
+	d := Declaration{Agent: capacity.Agent{Key: capacity.AgentKey{Subject: id.Subject()}, Accounts: len(accounts)}}
 	for _, account := range accounts {
 		name := account.GetName()
-		isFirst := agent.Key.Account == "" || name < agent.Key.Account
-		if isFirst && len(name) <= limits.AccountNameBytes && id.Allows(name) {
-			agent.Key = capacity.AgentKey{Account: name}
+		if accountname.Validate(name) != nil || !id.Allows(name) {
+			continue
+		}
+		d.names = append(d.names, name)
+		if d.Key.Account == "" || name < d.Key.Account {
+			d.Key = capacity.AgentKey{Account: name}
 		}
 	}
-	return agent
+	return d
 }
 
 // Admit waits for the rate limit, and records the session in the ledger if the bridge has room. ctx must end with the
 // session.
-func (t *Ticket) Admit(ctx context.Context, agent capacity.Agent) *RetryError {
+func (t *Ticket) Admit(ctx context.Context, d Declaration) *RetryError {
 	c := t.controller
-	if !c.hasRoomFor(agent) {
-		return c.rejectForCapacity(agent)
+	if !c.hasRoomFor(d) {
+		return c.rejectForCapacity(d)
 	}
 	if c.rateLimiter.wait(ctx, t.subject) != nil {
 		return ErrBusy
 	}
-	if t.tryAdmit(agent) {
+	if t.tryAdmit(d) {
 		c.opts.OnChange()
 		return nil
 	}
 	if ctx.Err() != nil {
 		return ErrBusy
 	}
-	return c.rejectForCapacity(agent)
+	return c.rejectForCapacity(d)
 }
 
-func (c *Controller) hasRoomFor(agent capacity.Agent) bool {
+func (c *Controller) hasRoomFor(d Declaration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.ledger.CanAdmit(c.limits, agent)
+	return c.canAdmit(c.withUnservedAccount(d))
+}
+
+// canAdmit reports whether a new session fits. The caller holds c.mu.
+func (c *Controller) canAdmit(agent capacity.Agent) bool {
+	// Only its accounts will show whether an unknown agent may displace a standby, so one at a time may send them.
+	mayBeFirstAgent := agent.IsUnknown() && c.hasStandby && !c.ledger.HasUnknownAgent()
+	return mayBeFirstAgent || c.ledger.CanAdmit(c.limits, agent)
 }
 
 // tryAdmit records the session in the ledger, unless the session has ended or the bridge has no room.
-func (t *Ticket) tryAdmit(agent capacity.Agent) bool {
+func (t *Ticket) tryAdmit(d Declaration) bool {
 	c := t.controller
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t.isClosed || !c.ledger.CanAdmit(c.limits, agent) {
+	agent := c.withUnservedAccount(d)
+	if t.isClosed || !c.canAdmit(agent) {
 		return false
 	}
-	t.ledgerEntry = &agent
+
+	c.lastSequence++
+	t.sequence = c.lastSequence
+	t.declaration = &d
 	c.ledger.Add(agent)
+	c.index(t)
 	c.admittedCount.Add(1)
 	t.endPending()
 	return true
@@ -76,27 +114,44 @@ func (t *Ticket) tryAdmit(agent capacity.Agent) bool {
 
 // Resize records that an admitted agent has declared other accounts. It fails only if the agent was admitted without a
 // size and does not fit, because a bridge does not evict an agent that grows.
-func (t *Ticket) Resize(agent capacity.Agent) *RetryError {
-	if t.tryResize(agent) {
+func (t *Ticket) Resize(d Declaration) *RetryError {
+	if t.tryResize(d) {
 		return nil
 	}
-	return t.controller.rejectForCapacity(agent)
+	return t.controller.rejectForCapacity(d)
 }
 
-func (t *Ticket) tryResize(agent capacity.Agent) bool {
+// tryResize records the new accounts. If they do not fit, the session must end, and leaves the ledger immediately.
+func (t *Ticket) tryResize(d Declaration) bool {
 	c := t.controller
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t.ledgerEntry == nil {
+	if !t.isInLedger() {
 		return true
 	}
-	c.ledger.Remove(*t.ledgerEntry)
-	isAllowed := !t.ledgerEntry.IsUnknown() || c.ledger.CanAdmit(c.limits, agent)
-	if isAllowed {
-		t.ledgerEntry = &agent
+
+	c.ledger.Remove(t.declaration.Agent)
+	agent := c.withUnservedAccount(d)
+	if t.declaration.IsUnknown() && !c.ledger.CanAdmit(c.limits, agent) {
+		t.isTooLarge = true
+		return false
 	}
-	c.ledger.Add(*t.ledgerEntry)
-	return isAllowed
+	c.unindex(t)
+	t.declaration = &d
+	c.ledger.Add(agent)
+	c.index(t)
+	return true
+}
+
+func (t *Ticket) isInLedger() bool {
+	return t.declaration != nil && t.displacedBy == nil && !t.isTooLarge
+}
+
+// MarkDraining records that the session is about to end, so that no replica is displaced in its favor.
+func (t *Ticket) MarkDraining() {
+	t.controller.mu.Lock()
+	defer t.controller.mu.Unlock()
+	t.isDraining = true
 }
 
 // Close records the end of the session, and reports whether the session was admitted. It must be called exactly once.
@@ -107,13 +162,20 @@ func (t *Ticket) Close() (wasAdmitted bool) {
 	defer c.mu.Unlock()
 	t.isClosed = true
 	decrement(c.sessionsPerIdentity, t.subject)
-	if t.ledgerEntry == nil {
+	if t.declaration == nil {
 		t.endPending()
 		return false
 	}
 
-	c.ledger.RemoveAndReserve(*t.ledgerEntry, time.Now())
-	t.ledgerEntry = nil
+	if t.displacedBy != nil {
+		c.ledger.Vacate(*t.displacedBy, time.Now())
+	}
+	if t.isInLedger() {
+		c.ledger.RemoveAndReserve(t.declaration.Agent, time.Now())
+		c.unindex(t)
+	}
+	delete(c.ticketsBySession, t.session.ID())
+	t.declaration = nil
 	c.admittedCount.Add(-1)
 	return true
 }

@@ -18,6 +18,8 @@ type AgentKey struct {
 type Agent struct {
 	Key      AgentKey
 	Accounts int
+	// Unserved is an account that no other agent serves or declares. It is empty unless this is its first agent.
+	Unserved string
 }
 
 // IsUnknown reports whether the agent's accounts have not arrived yet.
@@ -29,6 +31,10 @@ func (a Agent) Load() Load { return Load{Sessions: 1, Accounts: a.Accounts} }
 type reservation struct {
 	load      Load
 	expiresAt time.Time
+	// occupants counts the displaced standbys that are still connected. Until it is zero, the room cannot be used.
+	occupants int
+	// heldUntil keeps the room for an account that does not exist yet.
+	heldUntil time.Time
 }
 
 // Ledger tracks the sessions and reservations of one bridge. Reservations count toward the limits, which bounds them.
@@ -46,6 +52,9 @@ func NewLedger() *Ledger {
 // Loads returns the load of the open sessions, and the load that is reserved for disconnected agents.
 func (l *Ledger) Loads() (open, reserved Load) { return l.open, l.reserved }
 
+// HasUnknownAgent reports whether a session has yet to send its accounts.
+func (l *Ledger) HasUnknownAgent() bool { return l.openByKey[AgentKey{}].Sessions > 0 }
+
 // CanAdmit reports whether the bridge has room for a new session of an agent.
 func (l *Ledger) CanAdmit(limits Limits, agent Agent) bool {
 	if agent.IsUnknown() {
@@ -54,7 +63,10 @@ func (l *Ledger) CanAdmit(limits Limits, agent Agent) bool {
 		return mayHaveReservation || limits.allowsSurge(l.open.Add(l.reserved))
 	}
 
-	own, isReserved := l.reservations[agent.Key]
+	own, isReserved := l.reservations[l.reservationKey(agent)]
+	if own.occupants > 0 {
+		return false
+	}
 	if isReserved && agent.Accounts <= own.load.Accounts {
 		return true
 	}
@@ -69,9 +81,17 @@ func (l *Ledger) CanAdmit(limits Limits, agent Agent) bool {
 	return limits.fits(others.Add(agent.Load()))
 }
 
+// reservationKey returns the key of the room that standbys have yielded to an agent, or else the agent's key.
+func (l *Ledger) reservationKey(agent Agent) AgentKey {
+	if _, isReserved := l.reservations[agent.unservedKey()]; isReserved {
+		return agent.unservedKey()
+	}
+	return agent.Key
+}
+
 // Add records a session, which uses up the agent's reservation.
 func (l *Ledger) Add(agent Agent) {
-	l.release(agent.Key)
+	l.release(l.reservationKey(agent))
 	l.openByKey[agent.Key] = l.openByKey[agent.Key].Add(agent.Load())
 	l.open = l.open.Add(agent.Load())
 }
@@ -91,6 +111,9 @@ func (l *Ledger) RemoveAndReserve(agent Agent, now time.Time) {
 	if agent.Key.Account == "" || l.openByKey[agent.Key].Sessions > 0 {
 		return
 	}
+	if _, isReserved := l.reservations[agent.Key]; isReserved {
+		return
+	}
 	l.reservations[agent.Key] = reservation{load: agent.Load(), expiresAt: now.Add(ReservationTTL)}
 	l.reserved = l.reserved.Add(agent.Load())
 }
@@ -98,6 +121,9 @@ func (l *Ledger) RemoveAndReserve(agent Agent, now time.Time) {
 // Prune releases the reservations that have expired, or whose account no longer waits for its agent.
 func (l *Ledger) Prune(now time.Time, isWaiting func(account string) bool) {
 	for key, r := range l.reservations {
+		if r.occupants > 0 || now.Before(r.heldUntil) {
+			continue
+		}
 		if now.After(r.expiresAt) || !isWaiting(key.Account) {
 			l.release(key)
 		}
