@@ -149,6 +149,7 @@ func (a *adminPart) newServer() (*admin.Server, error) {
 			Tokens:      a.Trust.Tokens(),
 			Trust:       a.Trust,
 			PrepareJoin: replacements.PrepareJoin,
+			CheckOwner:  groups.CheckTokenOwner,
 			Log:         a.Log,
 		},
 		OperationsHandler: &operationsapi.OperationsHandler{

@@ -88,8 +88,10 @@ func newGroups(c *core.Core, definitions *registry.Registry, breaker *registry.C
 	}
 	return group.New(group.Options{
 		Directory: &registry.Directory{
-			Accounts: c.Dispatcher.Accounts,
-			Specs:    definitions.Specs,
+			Accounts:           c.Dispatcher.Accounts,
+			Specs:              definitions.Specs,
+			Owners:             c.Trust.AgentAuthenticator(),
+			RequireNamedOwners: c.Config.Accounts.RequireNamedOwners,
 			IsBuiltInName: func(name string) bool {
 				return c.Registry.BuiltIn().IsContested(store.ReservationKey{Name: name, IsGroup: true})
 			},

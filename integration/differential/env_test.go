@@ -52,6 +52,7 @@ func newSuite(t *testing.T) *suite {
 		ProgramEnv: []string{
 			"FAIRLEAD_HEALTH_FAIL_AFTER=" + installedFailAfter.String(),
 			"FAIRLEAD_ACCOUNTS_REQUIRE_MOVE_APPROVAL=true",
+			"FAIRLEAD_ACCOUNTS_REQUIRE_NAMED_OWNERS=true",
 			"FAIRLEAD_METRICS_SUMMARIZE_AGENTS=true",
 		},
 		Configure: func(config object) {

@@ -49,3 +49,20 @@ func Match(pattern, name string) bool {
 		}
 	}
 }
+
+// Overlap reports whether some name matches both patterns.
+func Overlap(a, b string) bool {
+	if !strings.Contains(a, "*") {
+		return Match(b, a)
+	}
+	if !strings.Contains(b, "*") {
+		return Match(a, b)
+	}
+
+	// The wildcards of each pattern can match all inner parts of the other, so only the ends can conflict.
+	prefixA, prefixB := a[:strings.Index(a, "*")], b[:strings.Index(b, "*")]
+	suffixA, suffixB := a[strings.LastIndex(a, "*")+1:], b[strings.LastIndex(b, "*")+1:]
+	sharePrefix := strings.HasPrefix(prefixA, prefixB) || strings.HasPrefix(prefixB, prefixA)
+	shareSuffix := strings.HasSuffix(suffixA, suffixB) || strings.HasSuffix(suffixB, suffixA)
+	return sharePrefix && shareSuffix
+}

@@ -172,6 +172,8 @@ const (
 	NoCommonRole Code = "NoCommonRole"
 	// NoCommonScope means that the members have no namespace in common.
 	NoCommonScope Code = "NoCommonScope"
+	// UnnamedOwners means that agents of several owners can join by label or zone, and the group does not name them.
+	UnnamedOwners Code = "UnnamedOwners"
 	// UnmatchedSelector means that a wave or an override matches no member.
 	UnmatchedSelector Code = "UnmatchedSelector"
 )

@@ -12,6 +12,10 @@ func TestMoveApproval_IsTheDefaultOfAFirstInstallOnly(t *testing.T) {
 	expectFirstInstallDefault(t, detect.MoveApprovalEnvVar, "accounts", "requireMoveApproval")
 }
 
+func TestNamedOwners_IsTheDefaultOfAFirstInstallOnly(t *testing.T) {
+	expectFirstInstallDefault(t, detect.NamedOwnersEnvVar, "accounts", "requireNamedOwners")
+}
+
 func TestMetricSummary_IsTheDefaultOfAFirstInstallOnly(t *testing.T) {
 	expectFirstInstallDefault(t, detect.SummarizeAgentsEnvVar, "metrics", "summarizeAgents")
 }

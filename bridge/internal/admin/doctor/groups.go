@@ -14,6 +14,8 @@ import (
 type GroupsStatus struct {
 	// HiddenFindings has one finding for each group that is unavailable to Clouddriver.
 	HiddenFindings []Finding
+	// OwnerFindings has one finding for each group that agents of an unnamed owner can join by label or zone.
+	OwnerFindings []Finding
 	// FrozenGroups are the names of the groups that have a freeze.
 	FrozenGroups []string
 	// RolloutFindings has one finding for each rollout that needs attention, and for each fault that blocks rollouts.
@@ -41,6 +43,7 @@ func groupChecks() []check {
 	}
 	return []check{
 		{"groups-available", "every group is available to Clouddriver", groupsSkipReason, checkUnavailableGroups},
+		{"groups-owners", "every group that selects by label or zone names its owners", groupsSkipReason, checkOwners},
 		{"groups-rollouts", "no rollout is stopped, interrupted or paused, and no cluster is behind", groupsSkipReason, checkRollouts},
 		{"groups-readable", "the bridge can read every stored group and its manifests", groupsSkipReason, checkReadable},
 		{"groups-orca", "the plugin can ask Orca whether a pipeline was canceled", groupsSkipReason, checkOrca},
@@ -56,6 +59,8 @@ func checkUnavailableGroups(_ context.Context, env *checkInput) (findings []Find
 	}
 	return findings
 }
+
+func checkOwners(_ context.Context, env *checkInput) []Finding { return env.Groups.OwnerFindings }
 
 func checkRollouts(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, f := range env.Groups.RolloutFindings {

@@ -218,6 +218,7 @@ func (p *Plan) Enroll(ctx context.Context, client adminclient.Client) (*Installa
 		return nil, err
 	}
 	in := &Installation{Plan: *p, Token: created.GetToken(), TokenID: created.GetId()}
+	in.Warnings = slices.Concat(in.Warnings, created.GetWarnings())
 	inherited, err := parseInheritedSettings(created.GetInheritedSettings(), created.GetRbacValues())
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the account settings that the bridge reported: %w", err)

@@ -168,7 +168,7 @@ func (o *Override) assignsByName() bool {
 // SelectsByName reports whether a member belongs to the group because of its name, and not because of labels or a zone.
 func (s *Spec) SelectsByName(member string) bool {
 	return slices.ContainsFunc(s.Accounts, func(pattern string) bool {
-		return restrictsNames(pattern, len(s.Labels)+len(s.Zones) > 0) && glob.MatchAny([]string{pattern}, member)
+		return restrictsNames(pattern, s.HasSelfDeclaredSelector()) && glob.MatchAny([]string{pattern}, member)
 	})
 }
 

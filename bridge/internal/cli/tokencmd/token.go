@@ -78,6 +78,9 @@ see only the accounts that match.`,
 			if err != nil {
 				return err
 			}
+			for _, warning := range response.GetWarnings() {
+				cmdutil.Warnf(c, "%s", output.OneLine(warning))
+			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 				output.PrintRow(w, "TOKEN", response.GetToken())
 				output.PrintRow(w, "ID", response.GetId())

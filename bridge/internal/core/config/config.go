@@ -183,6 +183,8 @@ type Accounts struct {
 	MaximumOfIdentity, MaximumBytesOfIdentity int
 	// RequireMoveApproval keeps an account from moving to another cluster until an operator allows it.
 	RequireMoveApproval bool
+	// RequireNamedOwners rejects groups that agents of an unnamed owner can join by label or zone.
+	RequireNamedOwners bool
 	// RemoveAfter is how long an account may be disconnected before it is removed. Zero means never.
 	RemoveAfter time.Duration
 	Dynamic     Dynamic

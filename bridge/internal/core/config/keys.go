@@ -283,6 +283,10 @@ var keys = []Key{
 	{"accounts.requireMoveApproval", "false",
 		"Reject credentials for [another cluster](account-rules.md#one-name-one-cluster) until an operator allows the move. A first `fairlead install` sets the variable to `true`.",
 		func(c *Config) any { return &c.Accounts.RequireMoveApproval }},
+	{"accounts.requireNamedOwners", "false",
+		"Reject groups, tokens and rollouts that let [an unnamed owner](../deploy/groups.md#select-by-label) " +
+			"join a group by label or zone. A first `fairlead install` sets the variable to `true`.",
+		func(c *Config) any { return &c.Accounts.RequireNamedOwners }},
 	{"accounts.dynamic.disabled", "false",
 		"Reject requests to add, change or delete [dynamic accounts](../administer/dynamic-accounts.md). Existing dynamic accounts are kept.",
 		func(c *Config) any { return &c.Accounts.Dynamic.Disabled }},

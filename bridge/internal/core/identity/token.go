@@ -93,6 +93,8 @@ type TokenManager struct {
 	unrecordedKeys map[string]store.TokenKey
 	// newestTeamToken is the result of NewestTeamToken.
 	newestTeamToken int64
+	// isLoaded is true once a refresh has succeeded.
+	isLoaded bool
 }
 
 type cachedToken struct {

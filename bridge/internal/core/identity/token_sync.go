@@ -23,7 +23,15 @@ func (t *TokenManager) refresh(ctx context.Context) error {
 	}
 
 	t.cursor.Recheck(t.unconfirmed.Take())
-	return t.store.ApplyChanges(ctx, &t.cursor, func(changes store.Changes) error { return t.reload(ctx, changes) })
+	err := t.store.ApplyChanges(ctx, &t.cursor, func(changes store.Changes) error { return t.reload(ctx, changes) })
+	if err != nil {
+		return err
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.isLoaded = true
+	return nil
 }
 
 func (t *TokenManager) reload(ctx context.Context, changes store.Changes) error {

@@ -89,6 +89,11 @@ type resourceResult struct {
 // startComparison waits until a preview or a drift check may start. The caller must call done.
 func (cr *Comparer) startComparison(ctx context.Context, group string,
 	members []string) (_ *comparison, done func(), err error) {
+	// The dry runs of a comparison send manifests to the members.
+	if problem := cr.Directory.OwnerProblem(cr.Directory.FindSpec(group)); problem.ReasonCode != "" {
+		return nil, nil, fmt.Errorf("%w: %s", registry.ErrUnnamedOwners, problem.Reason)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
 	if err := cr.comparisonSlots.Acquire(ctx, 1); err != nil {
 		cancel()

@@ -25,7 +25,7 @@ type State struct {
 	// Waves lists the waves that have members, in rollout order.
 	Waves []*adminv1.Group_Wave
 	// WaveProblem is why rollouts are rejected: the selectors of the waves or overrides do not fit the current members,
-	// or the members have no common role.
+	// the group does not name its owners, or the members have no common role.
 	WaveProblem rollout.Problem
 	// HiddenProblem is why the group is hidden from Clouddriver. It is empty if the group is visible.
 	HiddenProblem rollout.Problem
@@ -72,7 +72,7 @@ func (d *Directory) newState(spec *groupspec.Spec, all []call.Account, complete 
 	case err != nil:
 		s.WaveProblem = rollout.ProblemOf(err)
 	default:
-		s.WaveProblem = permissionProblem(members)
+		s.WaveProblem = cmp.Or(d.OwnerProblem(spec), permissionProblem(members))
 	}
 	for _, wave := range assignment.Split(s.Members) {
 		if len(s.Waves) == 0 {

@@ -19,11 +19,12 @@ type Guard struct {
 }
 
 // StopReason returns why a group must not start changes now, or the zero Problem if it may. The group may be deleted or
-// frozen, or one of the members may be frozen. If checkBreaker is true, an open circuit breaker is also a reason.
-// Callers set checkBreaker only when a wave starts.
+// frozen, or one of the members may be frozen. If checkBreaker is true, an open circuit breaker or an OwnerProblem
+// is also a reason. Callers set checkBreaker only when a wave starts.
 func (g *Guard) StopReason(ctx context.Context, group string, members []rollout.Member,
 	checkBreaker bool) rollout.Problem {
-	if g.Directory.FindSpec(group) == nil {
+	spec := g.Directory.FindSpec(group)
+	if spec == nil {
 		return rollout.Problemf(reasoncode.GroupNotFound, "the group was deleted")
 	}
 	if freeze := g.DescribeFreeze(group); freeze != "" {
@@ -36,6 +37,9 @@ func (g *Guard) StopReason(ctx context.Context, group string, members []rollout.
 		}
 	}
 	if checkBreaker {
+		if problem := g.Directory.OwnerProblem(spec); problem.ReasonCode != "" {
+			return problem
+		}
 		g.Breaker.refreshIfStale(ctx)
 		if reason := g.Breaker.OpenReason(); reason != "" {
 			return rollout.Problemf(reasoncode.CircuitBreakerOpen, "%s", reason)

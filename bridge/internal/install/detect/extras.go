@@ -25,6 +25,7 @@ func VariableSource(name string) string {
 		AdvertiseAddressEnvVar: "--agent-address", AgentTLSNamesEnvVar: "--tls-name", RegistryEnvVar: "--registry",
 		PullSecretEnvVar: "--image-pull-secret", HealthFailAfterEnvVar: "--fail-after", CacheModeEnvVar: "--cache-mode",
 		SummarizeAgentsEnvVar: "metrics.summarizeAgents in --bridge-config",
+		NamedOwnersEnvVar:     "accounts.requireNamedOwners in --bridge-config",
 		MoveApprovalEnvVar:    "accounts.requireMoveApproval in --bridge-config",
 	}[name]
 }

@@ -8,6 +8,8 @@ import (
 const (
 	// MoveApprovalEnvVar sets accounts.requireMoveApproval.
 	MoveApprovalEnvVar = "FAIRLEAD_ACCOUNTS_REQUIRE_MOVE_APPROVAL"
+	// NamedOwnersEnvVar sets accounts.requireNamedOwners.
+	NamedOwnersEnvVar = "FAIRLEAD_ACCOUNTS_REQUIRE_NAMED_OWNERS"
 	// SummarizeAgentsEnvVar sets metrics.summarizeAgents.
 	SummarizeAgentsEnvVar = "FAIRLEAD_METRICS_SUMMARIZE_AGENTS"
 )
@@ -24,6 +26,8 @@ type firstInstallDefault struct {
 var firstInstallDefaults = []firstInstallDefault{
 	{"Move approval", "accounts.requireMoveApproval", MoveApprovalEnvVar,
 		"lets accounts move to another cluster without approval"},
+	{"Named owners", "accounts.requireNamedOwners", NamedOwnersEnvVar,
+		"lets any owner's agents join a group by label or zone"},
 	{"Metric summary", "metrics.summarizeAgents", SummarizeAgentsEnvVar, "exports every metric of every agent"},
 }
 

@@ -96,7 +96,8 @@ type keyRecord struct {
 }
 
 func recordedVariables() []string {
-	return []string{CacheModeEnvVar, FiatURLEnvVar, HealthFailAfterEnvVar, MoveApprovalEnvVar, SummarizeAgentsEnvVar}
+	return []string{CacheModeEnvVar, FiatURLEnvVar, HealthFailAfterEnvVar, MoveApprovalEnvVar, NamedOwnersEnvVar,
+		SummarizeAgentsEnvVar}
 }
 
 // Record returns the plan's choices, without the list of files.

@@ -49,6 +49,7 @@ func (c *customizer) bridgeVariables() []envVar {
 		envVar{detect.RegistryEnvVar, c.Registry}, envVar{detect.PullSecretEnvVar, c.Bridge.PullSecret},
 		envVar{detect.HealthFailAfterEnvVar, c.Bridge.HealthFailAfter},
 		envVar{detect.MoveApprovalEnvVar, c.Bridge.FirstInstallDefaults[detect.MoveApprovalEnvVar]},
+		envVar{detect.NamedOwnersEnvVar, c.Bridge.FirstInstallDefaults[detect.NamedOwnersEnvVar]},
 		envVar{detect.SummarizeAgentsEnvVar, c.Bridge.FirstInstallDefaults[detect.SummarizeAgentsEnvVar]},
 		envVar{detect.CacheModeEnvVar, c.Cache.Variable})
 	if c.AgentAccess.CoexistsWithArmory {

@@ -143,6 +143,9 @@ func toConnectError(err error) error {
 				ReasonCode: string(reasoncode.InvalidField), Field: invalid.Field, Description: invalid.Description})
 		}
 		return connect.NewError(connect.CodeInvalidArgument, err)
+	case errors.Is(err, registry.ErrUnnamedOwners):
+		return apierror.New(connect.CodeFailedPrecondition, err,
+			&adminv1.ErrorDetail{ReasonCode: string(reasoncode.UnnamedOwners)})
 	case errors.Is(err, compare.ErrInvalidManifests):
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, registry.ErrDefinedInConfig), errors.Is(err, registry.ErrUnreadableDefinition),

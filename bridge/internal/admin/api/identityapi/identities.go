@@ -45,7 +45,9 @@ type IdentitiesHandler struct {
 	Trust  TrustManager
 	// PrepareJoin validates a token request that has declared permissions, and returns what its agent inherits.
 	PrepareJoin func(context.Context, *adminv1.CreateTokenRequest) (settings, rbacValues string, err error)
-	Log         *slog.Logger
+	// CheckOwner returns the warnings about the groups that a token for patterns would expose, or rejects the token.
+	CheckOwner func(ctx context.Context, patterns []string) (warnings []string, err error)
+	Log        *slog.Logger
 }
 
 // CreateToken creates an enrollment token or a user token.
@@ -68,6 +70,13 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 	if err := spec.Validate(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
+	var warnings []string
+	if spec.IsOwner() {
+		var err error
+		if warnings, err = i.CheckOwner(ctx, spec.Patterns); err != nil {
+			return nil, err
+		}
+	}
 	var inherited, rbacValues string
 	if m.GetDeclaredPermissions() != nil {
 		var err error
@@ -80,7 +89,7 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	return connect.NewResponse(&adminv1.CreateTokenResponse{Id: id, Token: text, CaPin: i.Trust.Pin(),
-		InheritedSettings: inherited, RbacValues: rbacValues}), nil
+		InheritedSettings: inherited, RbacValues: rbacValues, Warnings: warnings}), nil
 }
 
 // ListTokens returns the metadata of the tokens whose accounts the caller can see.

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -45,7 +46,10 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 		if s.Groups.Guard.DescribeFreeze(state.Name) != "" {
 			groups.FrozenGroups = append(groups.FrozenGroups, state.Name)
 		}
-		if state.WaveProblem.Reason != "" {
+		if f, found := s.ownerFinding(ctx, state.Name); found {
+			groups.OwnerFindings = append(groups.OwnerFindings, f)
+		}
+		if state.WaveProblem.Reason != "" && state.WaveProblem.ReasonCode != reasoncode.UnnamedOwners {
 			groups.RolloutFindings = append(groups.RolloutFindings, waveFinding(state.Name, state.WaveProblem))
 		}
 	}
@@ -61,6 +65,29 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 			Text: "cannot check rollouts: " + err.Error(), Fix: "if this persists, check the database's load and locks"})
 	}
 	return groups
+}
+
+// ownerFinding returns the finding for a group that does not name its owners.
+func (s *StatusHandler) ownerFinding(ctx context.Context, group string) (_ doctor.Finding, found bool) {
+	spec := s.Groups.Directory.FindSpec(group)
+	if spec == nil {
+		return doctor.Finding{}, false
+	}
+	exposure, found := s.Groups.Directory.FindExposure(spec)
+	if !found {
+		return doctor.Finding{}, false
+	}
+
+	f := doctor.Finding{Level: doctor.Warning, Code: reasoncode.UnnamedOwners, Fix: registry.ExposureFix,
+		Text: exposure.Describe(admin.VisibilityFromContext(ctx)), Command: exposure.Command()}
+	if s.Groups.Directory.RequireNamedOwners {
+		f.Fix = "to allow rollouts, " + f.Fix
+	}
+	if _, isDynamic := s.GroupRegistry.FindDynamic(group); !isDynamic {
+		f.Fix += ", in accounts.groups of the bridge configuration"
+		f.Command = ""
+	}
+	return f, true
 }
 
 // waveFinding returns the finding for a group whose rollouts are rejected.

@@ -3317,7 +3317,9 @@ type CreateTokenResponse struct {
 	InheritedSettings string `protobuf:"bytes,4,opt,name=inherited_settings,json=inheritedSettings,proto3" json:"inherited_settings,omitempty"`
 	// With inherited_settings, the Helm values, in YAML, that grant the agent the account's access. Empty if that access
 	// is unknown.
-	RbacValues    string `protobuf:"bytes,5,opt,name=rbac_values,json=rbacValues,proto3" json:"rbac_values,omitempty"`
+	RbacValues string `protobuf:"bytes,5,opt,name=rbac_values,json=rbacValues,proto3" json:"rbac_values,omitempty"`
+	// The groups that agents of several owners can join by label or zone because of this token.
+	Warnings      []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3385,6 +3387,13 @@ func (x *CreateTokenResponse) GetRbacValues() string {
 		return x.RbacValues
 	}
 	return ""
+}
+
+func (x *CreateTokenResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type ListTokensRequest struct {
@@ -11215,7 +11224,7 @@ type SetGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The group was saved, but its rollouts are rejected. See Group.wave_problem.
 	WaveProblem string `protobuf:"bytes,1,opt,name=wave_problem,json=waveProblem,proto3" json:"wave_problem,omitempty"`
-	// Likely mistakes in the group's values and overrides.
+	// Likely mistakes in the group's selector, values and overrides.
 	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -14139,14 +14148,15 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04uses\x18\x04 \x01(\rR\x04uses\x12\x12\n" +
 	"\x04role\x18\x05 \x01(\tR\x04role\x12X\n" +
 	"\x14declared_permissions\x18\x06 \x01(\v2%.fairlead.admin.v1.AccountPermissionsR\x13declaredPermissions\x12\x18\n" +
-	"\ainherit\x18\a \x01(\bR\ainherit\"\xa2\x01\n" +
+	"\ainherit\x18\a \x01(\bR\ainherit\"\xbe\x01\n" +
 	"\x13CreateTokenResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x15\n" +
 	"\x06ca_pin\x18\x03 \x01(\tR\x05caPin\x12-\n" +
 	"\x12inherited_settings\x18\x04 \x01(\tR\x11inheritedSettings\x12\x1f\n" +
 	"\vrbac_values\x18\x05 \x01(\tR\n" +
-	"rbacValues\"\x13\n" +
+	"rbacValues\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\"\x13\n" +
 	"\x11ListTokensRequest\"F\n" +
 	"\x12ListTokensResponse\x120\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x18.fairlead.admin.v1.TokenR\x06tokens\"\xb8\x03\n" +
