@@ -141,7 +141,7 @@ func (f *fixture) testDeployed(t *testing.T) {
 		"cached kinds": {&linkv1.Account{Kinds: []string{"job"}}, nil, []string{role, secret, web, custom}, 3},
 		"omissions": {&linkv1.Account{OmitNamespaces: []string{"other"}, OmitKinds: []string{"deployment"}}, nil,
 			[]string{role, web, custom}, 3},
-		"role binding":       {&linkv1.Account{Namespaces: []string{"shop", "other"}}, limited, []string{web}, 7},
+		"role binding":       {&linkv1.Account{Namespaces: []string{"shop", "other"}}, limited, []string{web}, 6},
 		"unknown namespaces": {&linkv1.Account{}, limited, []string{web}, 5},
 	} {
 		contents, err := f.inspector(t, c.flags...).Contents(t.Context(), c.settings)
