@@ -125,7 +125,7 @@ func sharedSettingsFrom(cfg *config.Config) sharedSettings {
 		cacheFields:        cfg.Kubernetes.CacheFields,
 		serverSideApply:    cfg.Kubernetes.ServerSideApply,
 		impersonation:      cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins,
-		keySecret:                 cfg.Identity.CertificateSecret,
+		keySecret:                 cfg.Clouddriver.Identity.CertificateSecret,
 		credentialRefreshInterval: cfg.Secrets.Refresh}
 }
 
