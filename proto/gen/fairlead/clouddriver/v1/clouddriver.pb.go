@@ -307,6 +307,58 @@ func (BuiltInAccount_Owner) EnumDescriptor() ([]byte, []int) {
 	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44, 0}
 }
 
+type Polls_Result int32
+
+const (
+	// The caching agent has not finished a poll in this replica.
+	Polls_RESULT_UNSPECIFIED Polls_Result = 0
+	// Every poll has failed.
+	Polls_RESULT_FAILED Polls_Result = 1
+	// At least one poll has stored its result.
+	Polls_RESULT_SUCCEEDED Polls_Result = 2
+)
+
+// Enum value maps for Polls_Result.
+var (
+	Polls_Result_name = map[int32]string{
+		0: "RESULT_UNSPECIFIED",
+		1: "RESULT_FAILED",
+		2: "RESULT_SUCCEEDED",
+	}
+	Polls_Result_value = map[string]int32{
+		"RESULT_UNSPECIFIED": 0,
+		"RESULT_FAILED":      1,
+		"RESULT_SUCCEEDED":   2,
+	}
+)
+
+func (x Polls_Result) Enum() *Polls_Result {
+	p := new(Polls_Result)
+	*p = x
+	return p
+}
+
+func (x Polls_Result) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Polls_Result) Descriptor() protoreflect.EnumDescriptor {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[5].Descriptor()
+}
+
+func (Polls_Result) Type() protoreflect.EnumType {
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[5]
+}
+
+func (x Polls_Result) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Polls_Result.Descriptor instead.
+func (Polls_Result) EnumDescriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45, 0}
+}
+
 type ExecuteRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
@@ -3261,7 +3313,9 @@ type ReportBuiltInAccountsRequest struct {
 	Loaded []string `protobuf:"bytes,3,rep,name=loaded,proto3" json:"loaded,omitempty"`
 	// The replica's name in messages, such as its pod's name. Empty for plugins of 0.5.0 and earlier, which report no
 	// owners or properties and do not renew their reports.
-	Host          string `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
+	Host string `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
+	// Whether the plugin sets BuiltInAccount.polls on request. Plugins of 0.6.0 and earlier do not.
+	ReportsPolls  bool `protobuf:"varint,5,opt,name=reports_polls,json=reportsPolls,proto3" json:"reports_polls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3324,6 +3378,13 @@ func (x *ReportBuiltInAccountsRequest) GetHost() string {
 	return ""
 }
 
+func (x *ReportBuiltInAccountsRequest) GetReportsPolls() bool {
+	if x != nil {
+		return x.ReportsPolls
+	}
+	return false
+}
+
 // BuiltInAccount is an account that Clouddriver defines itself.
 type BuiltInAccount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3337,7 +3398,9 @@ type BuiltInAccount struct {
 	// A Kubernetes account's ManagedAccount in JSON, in which the credentials are null. Unset if it is unknown.
 	// It also has defaultNamespace if Clouddriver itself gives a namespace to operations without one, as 2026.4 does.
 	// Plugins later than 0.6.0 add cache, which has Clouddriver's global settings kubernetes.cache.
-	Properties    *structpb.Struct `protobuf:"bytes,5,opt,name=properties,proto3" json:"properties,omitempty"`
+	Properties *structpb.Struct `protobuf:"bytes,5,opt,name=properties,proto3" json:"properties,omitempty"`
+	// Set only for the names that the bridge's last response lists as returning.
+	Polls         *Polls `protobuf:"bytes,6,opt,name=polls,proto3" json:"polls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3407,17 +3470,72 @@ func (x *BuiltInAccount) GetProperties() *structpb.Struct {
 	return nil
 }
 
+func (x *BuiltInAccount) GetPolls() *Polls {
+	if x != nil {
+		return x.Polls
+	}
+	return nil
+}
+
+// Polls describes how a replica has polled an account since it loaded the account's current definition.
+type Polls struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The results by the name of the caching agent. Empty if the replica does not cache the account.
+	Results       map[string]Polls_Result `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=fairlead.clouddriver.v1.Polls_Result"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Polls) Reset() {
+	*x = Polls{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Polls) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Polls) ProtoMessage() {}
+
+func (x *Polls) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Polls.ProtoReflect.Descriptor instead.
+func (*Polls) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *Polls) GetResults() map[string]Polls_Result {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
 type ReportBuiltInAccountsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identifies the stored report. Empty for bridges without RenewBuiltInReport.
-	Digest        string `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest string `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The accounts that are returning to the built-in provider. The next report must have their polls.
+	Returning     []string `protobuf:"bytes,2,rep,name=returning,proto3" json:"returning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportBuiltInAccountsResponse) Reset() {
 	*x = ReportBuiltInAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3547,7 @@ func (x *ReportBuiltInAccountsResponse) String() string {
 func (*ReportBuiltInAccountsResponse) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3560,7 @@ func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReportBuiltInAccountsResponse) GetDigest() string {
@@ -3450,6 +3568,13 @@ func (x *ReportBuiltInAccountsResponse) GetDigest() string {
 		return x.Digest
 	}
 	return ""
+}
+
+func (x *ReportBuiltInAccountsResponse) GetReturning() []string {
+	if x != nil {
+		return x.Returning
+	}
+	return nil
 }
 
 type RenewBuiltInReportRequest struct {
@@ -3462,7 +3587,7 @@ type RenewBuiltInReportRequest struct {
 
 func (x *RenewBuiltInReportRequest) Reset() {
 	*x = RenewBuiltInReportRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3599,7 @@ func (x *RenewBuiltInReportRequest) String() string {
 func (*RenewBuiltInReportRequest) ProtoMessage() {}
 
 func (x *RenewBuiltInReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3612,7 @@ func (x *RenewBuiltInReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewBuiltInReportRequest.ProtoReflect.Descriptor instead.
 func (*RenewBuiltInReportRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RenewBuiltInReportRequest) GetReplica() string {
@@ -3507,14 +3632,16 @@ func (x *RenewBuiltInReportRequest) GetDigest() string {
 type RenewBuiltInReportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If it is false, the report is no longer stored, and the plugin must send it again.
-	Renewed       bool `protobuf:"varint,1,opt,name=renewed,proto3" json:"renewed,omitempty"`
+	Renewed bool `protobuf:"varint,1,opt,name=renewed,proto3" json:"renewed,omitempty"`
+	// See ReportBuiltInAccountsResponse.
+	Returning     []string `protobuf:"bytes,2,rep,name=returning,proto3" json:"returning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RenewBuiltInReportResponse) Reset() {
 	*x = RenewBuiltInReportResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3526,7 +3653,7 @@ func (x *RenewBuiltInReportResponse) String() string {
 func (*RenewBuiltInReportResponse) ProtoMessage() {}
 
 func (x *RenewBuiltInReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3539,7 +3666,7 @@ func (x *RenewBuiltInReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewBuiltInReportResponse.ProtoReflect.Descriptor instead.
 func (*RenewBuiltInReportResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RenewBuiltInReportResponse) GetRenewed() bool {
@@ -3547,6 +3674,13 @@ func (x *RenewBuiltInReportResponse) GetRenewed() bool {
 		return x.Renewed
 	}
 	return false
+}
+
+func (x *RenewBuiltInReportResponse) GetReturning() []string {
+	if x != nil {
+		return x.Returning
+	}
+	return nil
 }
 
 type ClaimInspectionRequest struct {
@@ -3557,7 +3691,7 @@ type ClaimInspectionRequest struct {
 
 func (x *ClaimInspectionRequest) Reset() {
 	*x = ClaimInspectionRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3569,7 +3703,7 @@ func (x *ClaimInspectionRequest) String() string {
 func (*ClaimInspectionRequest) ProtoMessage() {}
 
 func (x *ClaimInspectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3582,7 +3716,7 @@ func (x *ClaimInspectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimInspectionRequest.ProtoReflect.Descriptor instead.
 func (*ClaimInspectionRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{49}
 }
 
 type ClaimInspectionResponse struct {
@@ -3595,7 +3729,7 @@ type ClaimInspectionResponse struct {
 
 func (x *ClaimInspectionResponse) Reset() {
 	*x = ClaimInspectionResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3607,7 +3741,7 @@ func (x *ClaimInspectionResponse) String() string {
 func (*ClaimInspectionResponse) ProtoMessage() {}
 
 func (x *ClaimInspectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3620,7 +3754,7 @@ func (x *ClaimInspectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimInspectionResponse.ProtoReflect.Descriptor instead.
 func (*ClaimInspectionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ClaimInspectionResponse) GetInspection() *Inspection {
@@ -3647,7 +3781,7 @@ type Inspection struct {
 
 func (x *Inspection) Reset() {
 	*x = Inspection{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3659,7 +3793,7 @@ func (x *Inspection) String() string {
 func (*Inspection) ProtoMessage() {}
 
 func (x *Inspection) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3672,7 +3806,7 @@ func (x *Inspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
 func (*Inspection) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Inspection) GetId() string {
@@ -3736,7 +3870,7 @@ type InspectionResult struct {
 
 func (x *InspectionResult) Reset() {
 	*x = InspectionResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3748,7 +3882,7 @@ func (x *InspectionResult) String() string {
 func (*InspectionResult) ProtoMessage() {}
 
 func (x *InspectionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3761,7 +3895,7 @@ func (x *InspectionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectionResult.ProtoReflect.Descriptor instead.
 func (*InspectionResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *InspectionResult) GetId() string {
@@ -3821,7 +3955,7 @@ type ReportInspectionResponse struct {
 
 func (x *ReportInspectionResponse) Reset() {
 	*x = ReportInspectionResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3833,7 +3967,7 @@ func (x *ReportInspectionResponse) String() string {
 func (*ReportInspectionResponse) ProtoMessage() {}
 
 func (x *ReportInspectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3846,7 +3980,7 @@ func (x *ReportInspectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportInspectionResponse.ProtoReflect.Descriptor instead.
 func (*ReportInspectionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{53}
 }
 
 type HoldNewAccountsRequest struct {
@@ -3857,7 +3991,7 @@ type HoldNewAccountsRequest struct {
 
 func (x *HoldNewAccountsRequest) Reset() {
 	*x = HoldNewAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3869,7 +4003,7 @@ func (x *HoldNewAccountsRequest) String() string {
 func (*HoldNewAccountsRequest) ProtoMessage() {}
 
 func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3882,7 +4016,7 @@ func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsRequest.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{54}
 }
 
 type HoldNewAccountsResponse struct {
@@ -3896,7 +4030,7 @@ type HoldNewAccountsResponse struct {
 
 func (x *HoldNewAccountsResponse) Reset() {
 	*x = HoldNewAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3908,7 +4042,7 @@ func (x *HoldNewAccountsResponse) String() string {
 func (*HoldNewAccountsResponse) ProtoMessage() {}
 
 func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3921,7 +4055,7 @@ func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsResponse.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *HoldNewAccountsResponse) GetComplete() bool {
@@ -3969,7 +4103,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4115,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4128,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Account) GetName() string {
@@ -4068,7 +4202,7 @@ type ListNamespacesRequest struct {
 
 func (x *ListNamespacesRequest) Reset() {
 	*x = ListNamespacesRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4080,7 +4214,7 @@ func (x *ListNamespacesRequest) String() string {
 func (*ListNamespacesRequest) ProtoMessage() {}
 
 func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4093,7 +4227,7 @@ func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{57}
 }
 
 type ListNamespacesResponse struct {
@@ -4106,7 +4240,7 @@ type ListNamespacesResponse struct {
 
 func (x *ListNamespacesResponse) Reset() {
 	*x = ListNamespacesResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4118,7 +4252,7 @@ func (x *ListNamespacesResponse) String() string {
 func (*ListNamespacesResponse) ProtoMessage() {}
 
 func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4131,7 +4265,7 @@ func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListNamespacesResponse) GetAccounts() []*AccountNamespaces {
@@ -4152,7 +4286,7 @@ type AccountNamespaces struct {
 
 func (x *AccountNamespaces) Reset() {
 	*x = AccountNamespaces{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4164,7 +4298,7 @@ func (x *AccountNamespaces) String() string {
 func (*AccountNamespaces) ProtoMessage() {}
 
 func (x *AccountNamespaces) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4177,7 +4311,7 @@ func (x *AccountNamespaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountNamespaces.ProtoReflect.Descriptor instead.
 func (*AccountNamespaces) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AccountNamespaces) GetName() string {
@@ -4214,7 +4348,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4226,7 +4360,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4239,7 +4373,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
@@ -4299,7 +4433,7 @@ type ProbeReport struct {
 
 func (x *ProbeReport) Reset() {
 	*x = ProbeReport{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +4445,7 @@ func (x *ProbeReport) String() string {
 func (*ProbeReport) ProtoMessage() {}
 
 func (x *ProbeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +4458,7 @@ func (x *ProbeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeReport.ProtoReflect.Descriptor instead.
 func (*ProbeReport) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ProbeReport) GetAnswer() ProbeAnswer {
@@ -4366,7 +4500,7 @@ type CacheProbe struct {
 
 func (x *CacheProbe) Reset() {
 	*x = CacheProbe{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4378,7 +4512,7 @@ func (x *CacheProbe) String() string {
 func (*CacheProbe) ProtoMessage() {}
 
 func (x *CacheProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4391,7 +4525,7 @@ func (x *CacheProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
 func (*CacheProbe) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CacheProbe) GetId() string {
@@ -4452,7 +4586,7 @@ type CacheReads struct {
 
 func (x *CacheReads) Reset() {
 	*x = CacheReads{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4598,7 @@ func (x *CacheReads) String() string {
 func (*CacheReads) ProtoMessage() {}
 
 func (x *CacheReads) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4611,7 @@ func (x *CacheReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheReads.ProtoReflect.Descriptor instead.
 func (*CacheReads) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CacheReads) GetStarting() bool {
@@ -4547,7 +4681,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4559,7 +4693,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4572,7 +4706,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -4629,7 +4763,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4641,7 +4775,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4654,7 +4788,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -4785,7 +4919,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4797,7 +4931,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4810,7 +4944,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -4867,7 +5001,7 @@ type Health_Notice struct {
 
 func (x *Health_Notice) Reset() {
 	*x = Health_Notice{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4879,7 +5013,7 @@ func (x *Health_Notice) String() string {
 func (*Health_Notice) ProtoMessage() {}
 
 func (x *Health_Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4919,7 +5053,7 @@ type Health_CacheRow struct {
 
 func (x *Health_CacheRow) Reset() {
 	*x = Health_CacheRow{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4931,7 +5065,7 @@ func (x *Health_CacheRow) String() string {
 func (*Health_CacheRow) ProtoMessage() {}
 
 func (x *Health_CacheRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4983,7 +5117,7 @@ type RolloutRequest_DynamicTarget struct {
 
 func (x *RolloutRequest_DynamicTarget) Reset() {
 	*x = RolloutRequest_DynamicTarget{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4995,7 +5129,7 @@ func (x *RolloutRequest_DynamicTarget) String() string {
 func (*RolloutRequest_DynamicTarget) ProtoMessage() {}
 
 func (x *RolloutRequest_DynamicTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5071,7 +5205,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5083,7 +5217,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5131,7 +5265,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5143,7 +5277,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5210,7 +5344,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5222,7 +5356,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5279,7 +5413,7 @@ type RolloutResponse_Target struct {
 
 func (x *RolloutResponse_Target) Reset() {
 	*x = RolloutResponse_Target{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5291,7 +5425,7 @@ func (x *RolloutResponse_Target) String() string {
 func (*RolloutResponse_Target) ProtoMessage() {}
 
 func (x *RolloutResponse_Target) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5349,7 +5483,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[73]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5361,7 +5495,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[73]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5431,7 +5565,7 @@ type RolloutResponse_Section struct {
 
 func (x *RolloutResponse_Section) Reset() {
 	*x = RolloutResponse_Section{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5443,7 +5577,7 @@ func (x *RolloutResponse_Section) String() string {
 func (*RolloutResponse_Section) ProtoMessage() {}
 
 func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5485,7 +5619,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5497,7 +5631,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5551,7 +5685,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[77]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5563,7 +5697,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[77]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5637,7 +5771,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5649,7 +5783,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5718,7 +5852,7 @@ type StageTimeline_Stage struct {
 
 func (x *StageTimeline_Stage) Reset() {
 	*x = StageTimeline_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5730,7 +5864,7 @@ func (x *StageTimeline_Stage) String() string {
 func (*StageTimeline_Stage) ProtoMessage() {}
 
 func (x *StageTimeline_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5815,7 +5949,7 @@ type InspectionResult_Pod struct {
 
 func (x *InspectionResult_Pod) Reset() {
 	*x = InspectionResult_Pod{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[83]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5827,7 +5961,7 @@ func (x *InspectionResult_Pod) String() string {
 func (*InspectionResult_Pod) ProtoMessage() {}
 
 func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[83]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5840,7 +5974,7 @@ func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectionResult_Pod.ProtoReflect.Descriptor instead.
 func (*InspectionResult_Pod) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{51, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *InspectionResult_Pod) GetServer() string {
@@ -5875,7 +6009,7 @@ type SelfCheck_UnloadedAccount struct {
 
 func (x *SelfCheck_UnloadedAccount) Reset() {
 	*x = SelfCheck_UnloadedAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[85]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5887,7 +6021,7 @@ func (x *SelfCheck_UnloadedAccount) String() string {
 func (*SelfCheck_UnloadedAccount) ProtoMessage() {}
 
 func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[85]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5900,7 +6034,7 @@ func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck_UnloadedAccount.ProtoReflect.Descriptor instead.
 func (*SelfCheck_UnloadedAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{64, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{65, 0}
 }
 
 func (x *SelfCheck_UnloadedAccount) GetName() string {
@@ -6239,12 +6373,13 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\amissing\x18\x01 \x03(\v2%.fairlead.clouddriver.v1.MissingFilesR\amissing\">\n" +
 	"\fMissingFiles\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
-	"\x05paths\x18\x02 \x03(\tR\x05paths\"\xa9\x01\n" +
+	"\x05paths\x18\x02 \x03(\tR\x05paths\"\xce\x01\n" +
 	"\x1cReportBuiltInAccountsRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12C\n" +
 	"\baccounts\x18\x02 \x03(\v2'.fairlead.clouddriver.v1.BuiltInAccountR\baccounts\x12\x16\n" +
 	"\x06loaded\x18\x03 \x03(\tR\x06loaded\x12\x12\n" +
-	"\x04host\x18\x04 \x01(\tR\x04host\"\xb4\x02\n" +
+	"\x04host\x18\x04 \x01(\tR\x04host\x12#\n" +
+	"\rreports_polls\x18\x05 \x01(\bR\freportsPolls\"\xea\x02\n" +
 	"\x0eBuiltInAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprovider\x18\x02 \x01(\tR\bprovider\x12/\n" +
@@ -6252,18 +6387,30 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x05owner\x18\x04 \x01(\x0e2-.fairlead.clouddriver.v1.BuiltInAccount.OwnerR\x05owner\x127\n" +
 	"\n" +
 	"properties\x18\x05 \x01(\v2\x17.google.protobuf.StructR\n" +
-	"properties\"C\n" +
+	"properties\x124\n" +
+	"\x05polls\x18\x06 \x01(\v2\x1e.fairlead.clouddriver.v1.PollsR\x05polls\"C\n" +
 	"\x05Owner\x12\x15\n" +
 	"\x11OWNER_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eOWNER_BUILT_IN\x10\x01\x12\x0f\n" +
-	"\vOWNER_AGENT\x10\x02\"7\n" +
+	"\vOWNER_AGENT\x10\x02\"\xfc\x01\n" +
+	"\x05Polls\x12E\n" +
+	"\aresults\x18\x01 \x03(\v2+.fairlead.clouddriver.v1.Polls.ResultsEntryR\aresults\x1aa\n" +
+	"\fResultsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
+	"\x05value\x18\x02 \x01(\x0e2%.fairlead.clouddriver.v1.Polls.ResultR\x05value:\x028\x01\"I\n" +
+	"\x06Result\x12\x16\n" +
+	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rRESULT_FAILED\x10\x01\x12\x14\n" +
+	"\x10RESULT_SUCCEEDED\x10\x02\"U\n" +
 	"\x1dReportBuiltInAccountsResponse\x12\x16\n" +
-	"\x06digest\x18\x01 \x01(\tR\x06digest\"M\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x1c\n" +
+	"\treturning\x18\x02 \x03(\tR\treturning\"M\n" +
 	"\x19RenewBuiltInReportRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\tR\x06digest\"6\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\"T\n" +
 	"\x1aRenewBuiltInReportResponse\x12\x18\n" +
-	"\arenewed\x18\x01 \x01(\bR\arenewed\"\x18\n" +
+	"\arenewed\x18\x01 \x01(\bR\arenewed\x12\x1c\n" +
+	"\treturning\x18\x02 \x03(\tR\treturning\"\x18\n" +
 	"\x16ClaimInspectionRequest\"^\n" +
 	"\x17ClaimInspectionResponse\x12C\n" +
 	"\n" +
@@ -6440,214 +6587,220 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescData
 }
 
-var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(ProbeAnswer)(0),                        // 0: fairlead.clouddriver.v1.ProbeAnswer
 	(ReadPath)(0),                           // 1: fairlead.clouddriver.v1.ReadPath
 	(UserAccess_Source)(0),                  // 2: fairlead.clouddriver.v1.UserAccess.Source
 	(Health_State)(0),                       // 3: fairlead.clouddriver.v1.Health.State
 	(BuiltInAccount_Owner)(0),               // 4: fairlead.clouddriver.v1.BuiltInAccount.Owner
-	(*ExecuteRequest)(nil),                  // 5: fairlead.clouddriver.v1.ExecuteRequest
-	(*DeployHint)(nil),                      // 6: fairlead.clouddriver.v1.DeployHint
-	(*UserAccess)(nil),                      // 7: fairlead.clouddriver.v1.UserAccess
-	(*HealthCheck)(nil),                     // 8: fairlead.clouddriver.v1.HealthCheck
-	(*Health)(nil),                          // 9: fairlead.clouddriver.v1.Health
-	(*RolloutLink)(nil),                     // 10: fairlead.clouddriver.v1.RolloutLink
-	(*ValidateManifestsRequest)(nil),        // 11: fairlead.clouddriver.v1.ValidateManifestsRequest
-	(*ValidateManifestsResponse)(nil),       // 12: fairlead.clouddriver.v1.ValidateManifestsResponse
-	(*Planning)(nil),                        // 13: fairlead.clouddriver.v1.Planning
-	(*ExecuteResponse)(nil),                 // 14: fairlead.clouddriver.v1.ExecuteResponse
-	(*Exit)(nil),                            // 15: fairlead.clouddriver.v1.Exit
-	(*RolloutRequest)(nil),                  // 16: fairlead.clouddriver.v1.RolloutRequest
-	(*RolloutResponse)(nil),                 // 17: fairlead.clouddriver.v1.RolloutResponse
-	(*SaveTaskRequest)(nil),                 // 18: fairlead.clouddriver.v1.SaveTaskRequest
-	(*SaveTaskResponse)(nil),                // 19: fairlead.clouddriver.v1.SaveTaskResponse
-	(*SyncTasksRequest)(nil),                // 20: fairlead.clouddriver.v1.SyncTasksRequest
-	(*SyncTasksResponse)(nil),               // 21: fairlead.clouddriver.v1.SyncTasksResponse
-	(*AbandonRolloutRequest)(nil),           // 22: fairlead.clouddriver.v1.AbandonRolloutRequest
-	(*AbandonRolloutResponse)(nil),          // 23: fairlead.clouddriver.v1.AbandonRolloutResponse
-	(*ReportTaskPollsRequest)(nil),          // 24: fairlead.clouddriver.v1.ReportTaskPollsRequest
-	(*ReportTaskPollsResponse)(nil),         // 25: fairlead.clouddriver.v1.ReportTaskPollsResponse
-	(*ListOverdueStagesRequest)(nil),        // 26: fairlead.clouddriver.v1.ListOverdueStagesRequest
-	(*ListOverdueStagesResponse)(nil),       // 27: fairlead.clouddriver.v1.ListOverdueStagesResponse
-	(*ReportStageRequest)(nil),              // 28: fairlead.clouddriver.v1.ReportStageRequest
-	(*ReportStageResponse)(nil),             // 29: fairlead.clouddriver.v1.ReportStageResponse
-	(*StageTimeline)(nil),                   // 30: fairlead.clouddriver.v1.StageTimeline
-	(*CheckStageRequest)(nil),               // 31: fairlead.clouddriver.v1.CheckStageRequest
-	(*CheckStageResponse)(nil),              // 32: fairlead.clouddriver.v1.CheckStageResponse
-	(*ClaimRoleSyncRequest)(nil),            // 33: fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	(*ClaimRoleSyncResponse)(nil),           // 34: fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	(*ReportRoleSyncRequest)(nil),           // 35: fairlead.clouddriver.v1.ReportRoleSyncRequest
-	(*ReportRoleSyncResponse)(nil),          // 36: fairlead.clouddriver.v1.ReportRoleSyncResponse
-	(*GetDeckViewRequest)(nil),              // 37: fairlead.clouddriver.v1.GetDeckViewRequest
-	(*WatchAccountsRequest)(nil),            // 38: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),           // 39: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*CustomKindSet)(nil),                   // 40: fairlead.clouddriver.v1.CustomKindSet
-	(*Capture)(nil),                         // 41: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),            // 42: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),           // 43: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),           // 44: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),                     // 45: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),          // 46: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),                    // 47: fairlead.clouddriver.v1.MissingFiles
-	(*ReportBuiltInAccountsRequest)(nil),    // 48: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	(*BuiltInAccount)(nil),                  // 49: fairlead.clouddriver.v1.BuiltInAccount
-	(*ReportBuiltInAccountsResponse)(nil),   // 50: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	(*RenewBuiltInReportRequest)(nil),       // 51: fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	(*RenewBuiltInReportResponse)(nil),      // 52: fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	(*ClaimInspectionRequest)(nil),          // 53: fairlead.clouddriver.v1.ClaimInspectionRequest
-	(*ClaimInspectionResponse)(nil),         // 54: fairlead.clouddriver.v1.ClaimInspectionResponse
-	(*Inspection)(nil),                      // 55: fairlead.clouddriver.v1.Inspection
-	(*InspectionResult)(nil),                // 56: fairlead.clouddriver.v1.InspectionResult
-	(*ReportInspectionResponse)(nil),        // 57: fairlead.clouddriver.v1.ReportInspectionResponse
-	(*HoldNewAccountsRequest)(nil),          // 58: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil),         // 59: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                         // 60: fairlead.clouddriver.v1.Account
-	(*ListNamespacesRequest)(nil),           // 61: fairlead.clouddriver.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil),          // 62: fairlead.clouddriver.v1.ListNamespacesResponse
-	(*AccountNamespaces)(nil),               // 63: fairlead.clouddriver.v1.AccountNamespaces
-	(*GetStatusRequest)(nil),                // 64: fairlead.clouddriver.v1.GetStatusRequest
-	(*ProbeReport)(nil),                     // 65: fairlead.clouddriver.v1.ProbeReport
-	(*CacheProbe)(nil),                      // 66: fairlead.clouddriver.v1.CacheProbe
-	(*CacheReads)(nil),                      // 67: fairlead.clouddriver.v1.CacheReads
-	(*CacheProbeResult)(nil),                // 68: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 69: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 70: fairlead.clouddriver.v1.GetStatusResponse
-	(*Health_Notice)(nil),                   // 71: fairlead.clouddriver.v1.Health.Notice
-	(*Health_CacheRow)(nil),                 // 72: fairlead.clouddriver.v1.Health.CacheRow
-	(*RolloutRequest_DynamicTarget)(nil),    // 73: fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
-	(*RolloutRequest_Command)(nil),          // 74: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 75: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 76: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Target)(nil),          // 77: fairlead.clouddriver.v1.RolloutResponse.Target
-	(*RolloutResponse_Result)(nil),          // 78: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Section)(nil),         // 79: fairlead.clouddriver.v1.RolloutResponse.Section
-	(*RolloutResponse_Output)(nil),          // 80: fairlead.clouddriver.v1.RolloutResponse.Output
-	nil,                                     // 81: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
-	(*SyncTasksResponse_Claim)(nil),         // 82: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 83: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	(*StageTimeline_Stage)(nil),             // 84: fairlead.clouddriver.v1.StageTimeline.Stage
-	nil,                                     // 85: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	nil,                                     // 86: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	nil,                                     // 87: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*InspectionResult_Pod)(nil),            // 88: fairlead.clouddriver.v1.InspectionResult.Pod
-	nil,                                     // 89: fairlead.clouddriver.v1.CacheReads.MarkersEntry
-	(*SelfCheck_UnloadedAccount)(nil),       // 90: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	(*structpb.Struct)(nil),                 // 91: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 92: fairlead.clouddriver.v1.GetDeckViewResponse
+	(Polls_Result)(0),                       // 5: fairlead.clouddriver.v1.Polls.Result
+	(*ExecuteRequest)(nil),                  // 6: fairlead.clouddriver.v1.ExecuteRequest
+	(*DeployHint)(nil),                      // 7: fairlead.clouddriver.v1.DeployHint
+	(*UserAccess)(nil),                      // 8: fairlead.clouddriver.v1.UserAccess
+	(*HealthCheck)(nil),                     // 9: fairlead.clouddriver.v1.HealthCheck
+	(*Health)(nil),                          // 10: fairlead.clouddriver.v1.Health
+	(*RolloutLink)(nil),                     // 11: fairlead.clouddriver.v1.RolloutLink
+	(*ValidateManifestsRequest)(nil),        // 12: fairlead.clouddriver.v1.ValidateManifestsRequest
+	(*ValidateManifestsResponse)(nil),       // 13: fairlead.clouddriver.v1.ValidateManifestsResponse
+	(*Planning)(nil),                        // 14: fairlead.clouddriver.v1.Planning
+	(*ExecuteResponse)(nil),                 // 15: fairlead.clouddriver.v1.ExecuteResponse
+	(*Exit)(nil),                            // 16: fairlead.clouddriver.v1.Exit
+	(*RolloutRequest)(nil),                  // 17: fairlead.clouddriver.v1.RolloutRequest
+	(*RolloutResponse)(nil),                 // 18: fairlead.clouddriver.v1.RolloutResponse
+	(*SaveTaskRequest)(nil),                 // 19: fairlead.clouddriver.v1.SaveTaskRequest
+	(*SaveTaskResponse)(nil),                // 20: fairlead.clouddriver.v1.SaveTaskResponse
+	(*SyncTasksRequest)(nil),                // 21: fairlead.clouddriver.v1.SyncTasksRequest
+	(*SyncTasksResponse)(nil),               // 22: fairlead.clouddriver.v1.SyncTasksResponse
+	(*AbandonRolloutRequest)(nil),           // 23: fairlead.clouddriver.v1.AbandonRolloutRequest
+	(*AbandonRolloutResponse)(nil),          // 24: fairlead.clouddriver.v1.AbandonRolloutResponse
+	(*ReportTaskPollsRequest)(nil),          // 25: fairlead.clouddriver.v1.ReportTaskPollsRequest
+	(*ReportTaskPollsResponse)(nil),         // 26: fairlead.clouddriver.v1.ReportTaskPollsResponse
+	(*ListOverdueStagesRequest)(nil),        // 27: fairlead.clouddriver.v1.ListOverdueStagesRequest
+	(*ListOverdueStagesResponse)(nil),       // 28: fairlead.clouddriver.v1.ListOverdueStagesResponse
+	(*ReportStageRequest)(nil),              // 29: fairlead.clouddriver.v1.ReportStageRequest
+	(*ReportStageResponse)(nil),             // 30: fairlead.clouddriver.v1.ReportStageResponse
+	(*StageTimeline)(nil),                   // 31: fairlead.clouddriver.v1.StageTimeline
+	(*CheckStageRequest)(nil),               // 32: fairlead.clouddriver.v1.CheckStageRequest
+	(*CheckStageResponse)(nil),              // 33: fairlead.clouddriver.v1.CheckStageResponse
+	(*ClaimRoleSyncRequest)(nil),            // 34: fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	(*ClaimRoleSyncResponse)(nil),           // 35: fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	(*ReportRoleSyncRequest)(nil),           // 36: fairlead.clouddriver.v1.ReportRoleSyncRequest
+	(*ReportRoleSyncResponse)(nil),          // 37: fairlead.clouddriver.v1.ReportRoleSyncResponse
+	(*GetDeckViewRequest)(nil),              // 38: fairlead.clouddriver.v1.GetDeckViewRequest
+	(*WatchAccountsRequest)(nil),            // 39: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),           // 40: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*CustomKindSet)(nil),                   // 41: fairlead.clouddriver.v1.CustomKindSet
+	(*Capture)(nil),                         // 42: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),            // 43: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),           // 44: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),           // 45: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                     // 46: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),          // 47: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                    // 48: fairlead.clouddriver.v1.MissingFiles
+	(*ReportBuiltInAccountsRequest)(nil),    // 49: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	(*BuiltInAccount)(nil),                  // 50: fairlead.clouddriver.v1.BuiltInAccount
+	(*Polls)(nil),                           // 51: fairlead.clouddriver.v1.Polls
+	(*ReportBuiltInAccountsResponse)(nil),   // 52: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	(*RenewBuiltInReportRequest)(nil),       // 53: fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	(*RenewBuiltInReportResponse)(nil),      // 54: fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	(*ClaimInspectionRequest)(nil),          // 55: fairlead.clouddriver.v1.ClaimInspectionRequest
+	(*ClaimInspectionResponse)(nil),         // 56: fairlead.clouddriver.v1.ClaimInspectionResponse
+	(*Inspection)(nil),                      // 57: fairlead.clouddriver.v1.Inspection
+	(*InspectionResult)(nil),                // 58: fairlead.clouddriver.v1.InspectionResult
+	(*ReportInspectionResponse)(nil),        // 59: fairlead.clouddriver.v1.ReportInspectionResponse
+	(*HoldNewAccountsRequest)(nil),          // 60: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),         // 61: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                         // 62: fairlead.clouddriver.v1.Account
+	(*ListNamespacesRequest)(nil),           // 63: fairlead.clouddriver.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),          // 64: fairlead.clouddriver.v1.ListNamespacesResponse
+	(*AccountNamespaces)(nil),               // 65: fairlead.clouddriver.v1.AccountNamespaces
+	(*GetStatusRequest)(nil),                // 66: fairlead.clouddriver.v1.GetStatusRequest
+	(*ProbeReport)(nil),                     // 67: fairlead.clouddriver.v1.ProbeReport
+	(*CacheProbe)(nil),                      // 68: fairlead.clouddriver.v1.CacheProbe
+	(*CacheReads)(nil),                      // 69: fairlead.clouddriver.v1.CacheReads
+	(*CacheProbeResult)(nil),                // 70: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 71: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 72: fairlead.clouddriver.v1.GetStatusResponse
+	(*Health_Notice)(nil),                   // 73: fairlead.clouddriver.v1.Health.Notice
+	(*Health_CacheRow)(nil),                 // 74: fairlead.clouddriver.v1.Health.CacheRow
+	(*RolloutRequest_DynamicTarget)(nil),    // 75: fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
+	(*RolloutRequest_Command)(nil),          // 76: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 77: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 78: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Target)(nil),          // 79: fairlead.clouddriver.v1.RolloutResponse.Target
+	(*RolloutResponse_Result)(nil),          // 80: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 81: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 82: fairlead.clouddriver.v1.RolloutResponse.Output
+	nil,                                     // 83: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
+	(*SyncTasksResponse_Claim)(nil),         // 84: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 85: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	(*StageTimeline_Stage)(nil),             // 86: fairlead.clouddriver.v1.StageTimeline.Stage
+	nil,                                     // 87: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	nil,                                     // 88: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	nil,                                     // 89: fairlead.clouddriver.v1.Credentials.FilesEntry
+	nil,                                     // 90: fairlead.clouddriver.v1.Polls.ResultsEntry
+	(*InspectionResult_Pod)(nil),            // 91: fairlead.clouddriver.v1.InspectionResult.Pod
+	nil,                                     // 92: fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	(*SelfCheck_UnloadedAccount)(nil),       // 93: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	(*structpb.Struct)(nil),                 // 94: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 95: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
-	13, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
-	8,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
-	7,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	6,  // 3: fairlead.clouddriver.v1.ExecuteRequest.deploy_hint:type_name -> fairlead.clouddriver.v1.DeployHint
-	91, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
+	14, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
+	9,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
+	8,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	7,  // 3: fairlead.clouddriver.v1.ExecuteRequest.deploy_hint:type_name -> fairlead.clouddriver.v1.DeployHint
+	94, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
 	2,  // 5: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
 	3,  // 6: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	71, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
-	72, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
-	10, // 9: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	91, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
-	15, // 11: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
-	9,  // 12: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	74, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	75, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
-	7,  // 15: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	73, // 16: fairlead.clouddriver.v1.RolloutRequest.dynamic_target:type_name -> fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
-	83, // 17: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	76, // 18: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	78, // 19: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	82, // 20: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	83, // 21: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	30, // 22: fairlead.clouddriver.v1.ReportStageRequest.timeline:type_name -> fairlead.clouddriver.v1.StageTimeline
-	84, // 23: fairlead.clouddriver.v1.StageTimeline.stages:type_name -> fairlead.clouddriver.v1.StageTimeline.Stage
-	30, // 24: fairlead.clouddriver.v1.CheckStageRequest.timeline:type_name -> fairlead.clouddriver.v1.StageTimeline
-	7,  // 25: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	60, // 26: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	41, // 27: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	85, // 28: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	86, // 29: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	91, // 30: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	45, // 31: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	87, // 32: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	47, // 33: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	49, // 34: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	91, // 35: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	73, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
+	74, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
+	11, // 9: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	94, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	16, // 11: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
+	10, // 12: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
+	76, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	77, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	8,  // 15: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	75, // 16: fairlead.clouddriver.v1.RolloutRequest.dynamic_target:type_name -> fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
+	85, // 17: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	78, // 18: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	80, // 19: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	84, // 20: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	85, // 21: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	31, // 22: fairlead.clouddriver.v1.ReportStageRequest.timeline:type_name -> fairlead.clouddriver.v1.StageTimeline
+	86, // 23: fairlead.clouddriver.v1.StageTimeline.stages:type_name -> fairlead.clouddriver.v1.StageTimeline.Stage
+	31, // 24: fairlead.clouddriver.v1.CheckStageRequest.timeline:type_name -> fairlead.clouddriver.v1.StageTimeline
+	8,  // 25: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	62, // 26: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	42, // 27: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	87, // 28: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	88, // 29: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	94, // 30: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	46, // 31: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	89, // 32: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	48, // 33: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	50, // 34: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	94, // 35: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
 	4,  // 36: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
-	91, // 37: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
-	55, // 38: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
-	88, // 39: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
-	60, // 40: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	91, // 41: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	63, // 42: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
-	69, // 43: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	68, // 44: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	67, // 45: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
-	65, // 46: fairlead.clouddriver.v1.GetStatusRequest.task_repository:type_name -> fairlead.clouddriver.v1.ProbeReport
-	65, // 47: fairlead.clouddriver.v1.GetStatusRequest.web_server:type_name -> fairlead.clouddriver.v1.ProbeReport
-	0,  // 48: fairlead.clouddriver.v1.ProbeReport.answer:type_name -> fairlead.clouddriver.v1.ProbeAnswer
-	89, // 49: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
-	1,  // 50: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
-	90, // 51: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	66, // 52: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	81, // 53: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.targets:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
-	80, // 54: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	79, // 55: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
-	10, // 56: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	77, // 57: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry.value:type_name -> fairlead.clouddriver.v1.RolloutResponse.Target
-	40, // 58: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
-	5,  // 59: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	16, // 60: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	18, // 61: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	20, // 62: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	22, // 63: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	11, // 64: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	24, // 65: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	26, // 66: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	28, // 67: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	31, // 68: fairlead.clouddriver.v1.ClouddriverService.CheckStage:input_type -> fairlead.clouddriver.v1.CheckStageRequest
-	33, // 69: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	35, // 70: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
-	37, // 71: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	38, // 72: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	58, // 73: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	42, // 74: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	44, // 75: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	48, // 76: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	51, // 77: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	53, // 78: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
-	56, // 79: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
-	61, // 80: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
-	64, // 81: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	14, // 82: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	17, // 83: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	19, // 84: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	21, // 85: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	23, // 86: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	12, // 87: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	25, // 88: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	27, // 89: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	29, // 90: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	32, // 91: fairlead.clouddriver.v1.ClouddriverService.CheckStage:output_type -> fairlead.clouddriver.v1.CheckStageResponse
-	34, // 92: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	36, // 93: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
-	92, // 94: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	39, // 95: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	59, // 96: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	43, // 97: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	46, // 98: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	50, // 99: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	52, // 100: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	54, // 101: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
-	57, // 102: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
-	62, // 103: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
-	70, // 104: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	82, // [82:105] is the sub-list for method output_type
-	59, // [59:82] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	94, // 37: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
+	51, // 38: fairlead.clouddriver.v1.BuiltInAccount.polls:type_name -> fairlead.clouddriver.v1.Polls
+	90, // 39: fairlead.clouddriver.v1.Polls.results:type_name -> fairlead.clouddriver.v1.Polls.ResultsEntry
+	57, // 40: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
+	91, // 41: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
+	62, // 42: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	94, // 43: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	65, // 44: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
+	71, // 45: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	70, // 46: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	69, // 47: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
+	67, // 48: fairlead.clouddriver.v1.GetStatusRequest.task_repository:type_name -> fairlead.clouddriver.v1.ProbeReport
+	67, // 49: fairlead.clouddriver.v1.GetStatusRequest.web_server:type_name -> fairlead.clouddriver.v1.ProbeReport
+	0,  // 50: fairlead.clouddriver.v1.ProbeReport.answer:type_name -> fairlead.clouddriver.v1.ProbeAnswer
+	92, // 51: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	1,  // 52: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
+	93, // 53: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	68, // 54: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	83, // 55: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.targets:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
+	82, // 56: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	81, // 57: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	11, // 58: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	79, // 59: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry.value:type_name -> fairlead.clouddriver.v1.RolloutResponse.Target
+	41, // 60: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
+	5,  // 61: fairlead.clouddriver.v1.Polls.ResultsEntry.value:type_name -> fairlead.clouddriver.v1.Polls.Result
+	6,  // 62: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	17, // 63: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	19, // 64: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	21, // 65: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	23, // 66: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	12, // 67: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	25, // 68: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	27, // 69: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	29, // 70: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	32, // 71: fairlead.clouddriver.v1.ClouddriverService.CheckStage:input_type -> fairlead.clouddriver.v1.CheckStageRequest
+	34, // 72: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	36, // 73: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
+	38, // 74: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	39, // 75: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	60, // 76: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	43, // 77: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	45, // 78: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	49, // 79: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	53, // 80: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	55, // 81: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
+	58, // 82: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
+	63, // 83: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
+	66, // 84: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	15, // 85: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	18, // 86: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	20, // 87: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	22, // 88: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	24, // 89: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	13, // 90: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	26, // 91: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	28, // 92: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	30, // 93: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	33, // 94: fairlead.clouddriver.v1.ClouddriverService.CheckStage:output_type -> fairlead.clouddriver.v1.CheckStageResponse
+	35, // 95: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	37, // 96: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
+	95, // 97: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	40, // 98: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	61, // 99: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	44, // 100: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	47, // 101: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	52, // 102: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	54, // 103: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	56, // 104: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
+	59, // 105: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
+	64, // 106: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
+	72, // 107: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	85, // [85:108] is the sub-list for method output_type
+	62, // [62:85] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -6666,16 +6819,16 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62].OneofWrappers = []any{}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64].OneofWrappers = []any{}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[80].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   86,
+			NumEnums:      6,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

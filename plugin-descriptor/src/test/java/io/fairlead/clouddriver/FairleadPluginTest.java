@@ -109,7 +109,8 @@ class FairleadPluginTest {
     Set<String> released = Set.of("fairleadAccounts", "fairleadAccountSource", "fairleadAnchors",
         "fairleadBuiltInReporter", "fairleadControllerCheck", "fairleadFiatMonitor", "fairleadHeaderReport",
         "fairleadHealthIndicator", "fairleadInspections", "fairleadProbes", "fairleadCacheProbe", "fairleadReads",
-        "fairleadReadsStarter", "fairleadReloader", "fairleadStageReporter", "fairleadStorage", "fairleadTaskLeases");
+        "fairleadReadsStarter", "fairleadReloader", "fairleadStageReporter", "fairleadStorage", "fairleadTaskLeases",
+        "fairleadPollListener");
     assertEquals(released, Set.of(start(name -> false, SQL_CACHE).getBeanDefinitionNames()));
   }
 

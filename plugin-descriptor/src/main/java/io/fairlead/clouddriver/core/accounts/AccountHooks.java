@@ -1,6 +1,8 @@
 package io.fairlead.clouddriver.core.accounts;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.netflix.spinnaker.cats.agent.AgentScheduler;
+import com.netflix.spinnaker.cats.agent.ExecutionInstrumentation;
 import com.netflix.spinnaker.cats.provider.ProviderCache;
 import com.netflix.spinnaker.credentials.Credentials;
 import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
@@ -30,6 +32,8 @@ public final class AccountHooks {
   private final SelfCheck selfCheck;
   private final AccountKinds kinds; // Null if this Clouddriver does not support it.
   private final Consumer<Object> credentialsListener;
+  private final PollTracker polls;
+  private final LostPolls lostPolls;
   private volatile StoredAccounts storedAccounts; // Null if Clouddriver has no account storage.
 
   /** {@code credentialsListener} gets the credentials of each agent account, before Clouddriver uses them. */
@@ -42,6 +46,8 @@ public final class AccountHooks {
     this.bridge = bridge;
     this.selfCheck = selfCheck;
     this.kinds = createAccountKinds();
+    this.polls = new PollTracker(clouddriver::scheduledAgents);
+    this.lostPolls = new LostPolls(polls::isRunning, this::isLoaded);
   }
 
   /**
@@ -57,7 +63,8 @@ public final class AccountHooks {
     Beans.register(beans, "fairleadReloader", AccountReloader.class, this::createReloader);
     Beans.register(beans, "fairleadBuiltInReporter", BuiltInReporter.class,
         () -> new BuiltInReporter(bridge, watcher(), clouddriverAccounts::ownerOf, clouddriverAccounts::otherAccounts,
-            clouddriver::otherProviderAccounts, clouddriver::cacheSettings));
+            clouddriver::otherProviderAccounts, clouddriver::cacheSettings, polls));
+    Beans.register(beans, "fairleadPollListener", ExecutionInstrumentation.class, polls::createListener);
   }
 
   /** Returns the holder of the bridge's account list. The first call creates that bean. */
@@ -113,9 +120,16 @@ public final class AccountHooks {
     MovedAccounts moved = new MovedAccounts(watcher(), new MovedAccountStore(this::findCache, this::findSqlContext));
     AccountReloader reloader = new AccountReloader(watcher(), source, clouddriverAccounts::loader,
         clouddriverAccounts::parser, Clouddriver::loadNamespaces, parser -> checkCommands(source, parser),
-        clouddriverAccounts::explainRejection, moved::sync);
+        clouddriverAccounts::explainRejection, moved::sync, this::clearLostPolls);
     selfCheck.addSection(() -> selfCheck.error() == null ? reloader.unloaded.toMessage(System.nanoTime()) : Map.of());
     return reloader;
+  }
+
+  private void clearLostPolls() {
+    Object scheduler = beans.getBeanProvider(AgentScheduler.class).getIfUnique();
+    if (scheduler != null && Clouddriver.LOCKING_SCHEDULERS.contains(scheduler.getClass().getName())) {
+      lostPolls.clear(scheduler, System.nanoTime());
+    }
   }
 
   private Optional<ProviderCache> findCache() {

@@ -36,6 +36,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   private final Consumer<Credentials> namespaceLoader;
   private final Consumer<CredentialsParser<CredentialsDefinition, Credentials>> startupCheck;
   private final Runnable syncMovedAccounts;
+  private final Runnable clearLostPolls;
   private final Thread thread = new Thread(this, "fairlead-reloader");
   private volatile boolean stopped;
 
@@ -53,7 +54,8 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier,
       Consumer<Credentials> namespaceLoader,
       Consumer<CredentialsParser<CredentialsDefinition, Credentials>> startupCheck,
-      Function<CredentialsDefinition, String> rejectionReason, Runnable syncMovedAccounts) {
+      Function<CredentialsDefinition, String> rejectionReason, Runnable syncMovedAccounts, Runnable clearLostPolls) {
+    this.clearLostPolls = clearLostPolls;
     this.syncMovedAccounts = syncMovedAccounts;
     this.unloaded = new UnloadedAccounts(accounts);
     this.rejectionReason = rejectionReason;
@@ -117,6 +119,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
           Thread.sleep(DEBOUNCE_DELAY.toMillis());
           seenVersion = accounts.awaitNewerVersion(-1, Duration.ZERO);
         }
+        clearLostPolls.run(); // Do this first, because the reload may add caching agents with the same names.
         synchronized (loader) { // The same lock as in SerialLoader.load.
           reload(loader, parser, changed);
         }

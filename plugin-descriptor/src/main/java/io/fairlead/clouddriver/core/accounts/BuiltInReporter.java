@@ -6,6 +6,7 @@ import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -18,9 +19,9 @@ import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /**
- * Reports the built-in accounts and the owners of their names to the bridge, and the tentative accounts that
- * Clouddriver has loaded. One thread scans the account sources. Another renews the report, so that a slow source cannot
- * make the replica look stopped.
+ * Reports the built-in accounts and the owners of their names to the bridge, the polls of returning accounts, and the
+ * tentative accounts that Clouddriver has loaded. One thread scans the account sources. Another renews the report, so
+ * that a slow source cannot make the replica look stopped.
  */
 final class BuiltInReporter implements SmartInitializingSingleton, DisposableBean, Runnable {
   /** The protocol's {@code BuiltInAccount.Owner}. */
@@ -40,6 +41,7 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
   private final Function<String, Owner> owners;
   private final Supplier<? extends Collection<?>> otherSources, otherProviders;
   private final Supplier<?> cacheSettings;
+  private final PollTracker polls;
   private final Thread thread = new Thread(this, "fairlead-owners");
   private final Thread scanner = new Thread(this::pollUntilStopped, "fairlead-built-in");
   private volatile boolean stopped;
@@ -49,10 +51,13 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
   private boolean hasScanned;
   private List<JsonNode> lastReport;
   private String digest = "";
+  /** The accounts whose polls the bridge has asked for. */
+  private final List<String> returning = new ArrayList<>();
 
   BuiltInReporter(BridgeClient bridge, AccountWatcher accounts, Function<String, Owner> owners,
       Supplier<? extends Collection<?>> otherSources, Supplier<? extends Collection<?>> otherProviders,
-      Supplier<?> cacheSettings) {
+      Supplier<?> cacheSettings, PollTracker polls) {
+    this.polls = polls;
     this.bridge = bridge;
     this.accounts = accounts;
     this.owners = owners;
@@ -103,16 +108,25 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
       lastReport = null; // The next bridge can be of another version.
       return;
     }
-    List<JsonNode> builtIn = accounts.builtIn.toMessages().stream().map(this::withOwner).collect(Collectors.toList());
+    Map<String, ?> pollResults = polls.resultsOf(returning);
+    List<JsonNode> builtIn = accounts.builtIn.toMessages().stream().map(account -> withState(account, pollResults))
+        .collect(Collectors.toList());
     if (builtIn.equals(lastReport) && renew()) {
       return;
     }
     String replica = accounts.replicaId();
     String host = System.getenv().getOrDefault("HOSTNAME", "");
-    Map<String, ?> report =
-        Map.of("replica", replica, "host", host.isEmpty() ? replica : host, "accounts", builtIn, "loaded", loaded);
-    digest = bridge.call("ReportBuiltInAccounts", report, REPORT_TIMEOUT).path("digest").asText();
+    Map<String, ?> report = Map.of("replica", replica, "host", host.isEmpty() ? replica : host, "accounts", builtIn,
+        "loaded", loaded, "reportsPolls", true);
+    digest = send("ReportBuiltInAccounts", report).path("digest").asText();
     lastReport = builtIn;
+  }
+
+  private JsonNode send(String procedure, Map<String, ?> request) throws IOException {
+    JsonNode response = bridge.call(procedure, request, REPORT_TIMEOUT);
+    returning.clear();
+    response.path("returning").forEach(name -> returning.add(name.asText()));
+    return response;
   }
 
   /** Returns false if the report must be sent again. */
@@ -121,7 +135,7 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
       return true; // The bridge is too old for renewals.
     }
     try {
-      return bridge.call("RenewBuiltInReport", Map.of("replica", accounts.replicaId(), "digest", digest), REPORT_TIMEOUT)
+      return send("RenewBuiltInReport", Map.of("replica", accounts.replicaId(), "digest", digest))
           .path("renewed").asBoolean();
     } catch (IOException e) {
       if (BridgeClient.isUnimplemented(e)) {
@@ -131,13 +145,17 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
     }
   }
 
-  private JsonNode withOwner(JsonNode account) {
+  private JsonNode withState(JsonNode account, Map<String, ?> pollResults) {
     if (!Clouddriver.PROVIDER_NAME.equals(account.path("provider").asText())) {
       return account;
     }
     ObjectNode copy = BridgeClient.JSON.createObjectNode();
     copy.setAll((ObjectNode) account);
-    return copy.put("owner", owners.apply(account.path("name").asText()).name());
+    String name = account.path("name").asText();
+    if (pollResults.containsKey(name)) {
+      copy.putObject("polls").set("results", BridgeClient.JSON.valueToTree(pollResults.get(name)));
+    }
+    return copy.put("owner", owners.apply(name).name());
   }
 
   @Override

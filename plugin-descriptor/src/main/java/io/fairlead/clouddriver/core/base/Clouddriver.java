@@ -1,5 +1,7 @@
 package io.fairlead.clouddriver.core.base;
 
+import com.netflix.spinnaker.cats.agent.Agent;
+import com.netflix.spinnaker.cats.provider.Provider;
 import com.netflix.spinnaker.cats.provider.ProviderCache;
 import com.netflix.spinnaker.cats.provider.ProviderRegistry;
 import com.netflix.spinnaker.credentials.Credentials;
@@ -14,6 +16,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.springframework.beans.factory.BeanFactory;
+import org.springframework.core.env.Environment;
 import org.springframework.util.ClassUtils;
 
 /**
@@ -47,6 +50,10 @@ public final class Clouddriver {
   public static final String TASK_RETRY_ROUTES = "/{cloudProvider}/task/{id}";
   public static final String POOL_SELECTOR = "com.netflix.spinnaker.kork.sql.routing.NamedDatabaseContextHolder";
   public static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
+  /** The schedulers that can lose the poll of a removed caching agent. */
+  public static final Set<String> LOCKING_SCHEDULERS =
+      Set.of("com.netflix.spinnaker.cats.sql.cluster.SqlClusteredAgentScheduler",
+          "com.netflix.spinnaker.cats.redis.cluster.ClusteredAgentScheduler");
   public static final String CACHING_AGENT_DISPATCHER = KUBERNETES + "caching.agent.KubernetesCachingAgentDispatcher";
   public static final String BUILD_CACHING_AGENTS = "buildAllCachingAgents";
   public static final String OPERATIONS_CONTROLLER =
@@ -180,6 +187,19 @@ public final class Clouddriver {
   /** Returns the cache of the Kubernetes provider. */
   public ProviderCache providerCache() {
     return beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME);
+  }
+
+  /** Returns the caching agents of the Kubernetes provider, or none if this replica only reads the cache. */
+  public Collection<Agent> scheduledAgents() {
+    boolean writesCache = beans.getBean(Environment.class).getProperty("caching.write-enabled", Boolean.class, true);
+    if (!writesCache || !hasCache()) {
+      return List.of();
+    }
+    Object registry = beans.getBean(ProviderRegistry.class);
+    Collection<?> providers = (Collection<?>) Reflection.callGetter(registry, "getProviders");
+    return providers.stream().filter(provider -> PROVIDER_NAME.equals(((Provider) provider).getProviderName()))
+        .flatMap(provider -> ((Collection<?>) Reflection.callGetter(provider, "getAgents")).stream())
+        .map(Agent.class::cast).collect(Collectors.toList());
   }
 
   /** Returns the SqlCache behind a provider's cache. */

@@ -91,7 +91,7 @@ class AccountReloaderTest {
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader =
         new BasicCredentialsLoader<>(source, parser, repository);
     reloader = new AccountReloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces, p -> {},
-        account -> "bad kind", () -> {});
+        account -> "bad kind", () -> {}, () -> {});
   }
 
   @AfterEach
@@ -115,7 +115,7 @@ class AccountReloaderTest {
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader =
         new BasicCredentialsLoader<>(mixed, parser, repository);
     reloader = new AccountReloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces, p -> {},
-        account -> "bad kind", () -> {});
+        account -> "bad kind", () -> {}, () -> {});
     bridge.accountLists.add(FakeBridge.list(true, "a", "broken"));
     reloader.afterSingletonsInstantiated();
     eventually(() -> namespaceLoads.size() == 2);
@@ -152,7 +152,7 @@ class AccountReloaderTest {
       }
     };
     reloader = new AccountReloader(accounts, source, () -> quiet, () -> parser, this::loadNamespaces, p -> {},
-        account -> "bad kind", () -> {});
+        account -> "bad kind", () -> {}, () -> {});
     bridge.accountLists.add(FakeBridge.list(true, "a"));
     reloader.afterSingletonsInstantiated();
     eventually(() -> loadedNames().equals("a"));
@@ -263,7 +263,7 @@ class AccountReloaderTest {
   @Test
   void reportsDisabledProvider() throws InterruptedException {
     reloader = new AccountReloader(accounts, source, () -> null, () -> null, this::loadNamespaces, p -> {}, a -> "",
-        () -> {});
+        () -> {}, () -> {});
     reloader.afterSingletonsInstantiated();
     eventually(() -> report(0).path("accountListError").asText().contains("kubernetes.enabled"));
   }

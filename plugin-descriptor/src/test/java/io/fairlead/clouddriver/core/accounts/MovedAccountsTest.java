@@ -69,7 +69,7 @@ class MovedAccountsTest {
       SerialLoader<Credentials> loader =
           new SerialLoader<>(new BasicCredentialsLoader<>(source, parser, repository), accounts);
       reloader = new AccountReloader(accounts, source, () -> loader, () -> parser, account -> {}, p -> {},
-          account -> "", moved::sync);
+          account -> "", moved::sync, () -> {});
 
       loader.load();
       reloader.afterSingletonsInstantiated();

@@ -45,7 +45,7 @@ class StoredAccountsTest extends StoredAccountsFixture {
     sendListAndAwait(FakeBridge.tentativeList("cloud", "free", "prod", "waiting"), () -> accounts.problem() == null);
     BuiltInReporter reporter = new BuiltInReporter(new BridgeClient(bridge.settings()), accounts,
         name -> Set.of("cloud", "free", "prod").contains(name) ? Owner.OWNER_AGENT : Owner.OWNER_UNSPECIFIED,
-        List::of, () -> List.of(aws), Map::of);
+        List::of, () -> List.of(aws), Map::of, new PollTracker(List::of));
     reporter.poll();
     assertEquals(0, bridge.builtInReports.size(), "reported before Clouddriver loaded its accounts");
     assertEquals("prod free waiting", namesLoadedDuring(() -> {}));
@@ -64,7 +64,7 @@ class StoredAccountsTest extends StoredAccountsFixture {
     bridge.handle("RenewBuiltInReport", request -> "{\"renewed\":" + renewals.remove(0) + "}");
     Map<String, Owner> owners = new TreeMap<>(Map.of("prod", Owner.OWNER_BUILT_IN));
     BuiltInReporter reporter = new BuiltInReporter(new BridgeClient(bridge.settings()), accounts, owners::get, List::of,
-        List::of, Map::of);
+        List::of, Map::of, new PollTracker(List::of));
 
     reporter.poll();
     reporter.poll();
