@@ -19,11 +19,14 @@ const (
 	SubjectCache        = "cache"
 	SubjectDryRun       = "dry-run"
 	SubjectUnchecked    = builtin.Unchecked
+	// SubjectFreeze is a difference only in a return.
+	SubjectFreeze = "freeze"
 )
 
 // ValidateSubjects returns an error if no difference can have one of the subjects.
 func ValidateSubjects(subjects []string) error {
-	known := []string{SubjectCluster, SubjectAccess, SubjectGainedAccess, SubjectCache, SubjectDryRun, SubjectUnchecked}
+	known := []string{SubjectCluster, SubjectAccess, SubjectGainedAccess, SubjectCache, SubjectDryRun, SubjectUnchecked,
+		SubjectFreeze}
 	known = append(known, inherit.Names()...)
 	for _, subject := range subjects {
 		if !slices.Contains(known, subject) {

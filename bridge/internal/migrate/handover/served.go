@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/inherit"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 	"github.com/fairlead/fairlead/internal/clusterid"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -98,6 +99,20 @@ func relateServed(account, declared *linkv1.Account, match *builtin.Match) clust
 // CheckReturn returns an error with a reason code if pipelines would notice an account's return to the built-in
 // provider. Any other error comes from the database.
 func (s *Service) CheckReturn(ctx context.Context, actor, name string, approved []string) error {
+	_, err := s.index.Settings(ctx, name)
+	hasOldPlugin := errors.Is(err, builtin.ErrSettingsUnknown) // It must not block the return of an account.
+	return s.checkReturn(ctx, actor, name, approved, !hasOldPlugin)
+}
+
+// CheckExplicitReturn is CheckReturn for a return that is not a removal. It compares only accounts that matched at
+// their handover. For an earlier replacement, the return is what restores the account's behavior.
+func (s *Service) CheckExplicitReturn(ctx context.Context, actor, name string, approved []string) error {
+	return s.checkReturn(ctx, actor, name, approved, false)
+}
+
+// checkReturn compares an account that did not match at its handover only if comparesUnverified is set.
+func (s *Service) checkReturn(ctx context.Context, actor, name string, approved []string,
+	comparesUnverified bool) error {
 	declared := s.opts.Registry.Declaration(name)
 	if declared == nil || s.opts.Registry.IsUnlisted(name) {
 		return nil // The return has already started.
@@ -106,18 +121,23 @@ func (s *Service) CheckReturn(ctx context.Context, actor, name string, approved 
 	if err != nil {
 		return err
 	}
-	if _, err := s.index.Settings(ctx, name); errors.Is(err, builtin.ErrSettingsUnknown) &&
-		!approval.Match.IsVerified() {
-		return nil // An older plugin must not block the return of an account that moved with it.
+
+	c := &Comparison{}
+	if approval.Match.IsVerified() || comparesUnverified {
+		var isDefined bool
+		if c, isDefined = s.compareServed(ctx, declared, approval.Match); !isDefined {
+			return reasoncode.NotRestorable.Wrap(fmt.Errorf(`the agent keeps account %q, because Clouddriver does not `+
+				`define it; restore the definition, or run "fairlead account remove" to remove the account`, name))
+		}
 	}
-	c, isDefined := s.compareServed(ctx, declared, approval.Match)
-	if !isDefined {
-		return reasoncode.NotRestorable.Wrap(fmt.Errorf(`the agent keeps account %q, because Clouddriver does not `+
-			`define it; restore the definition, or run "fairlead account remove" to remove the account`, name))
+	if err := s.addFreezes(ctx, c, name); err != nil {
+		return err
 	}
 
-	// What could not be checked at the handover is no reason to skip the checks now.
-	stored := slices.DeleteFunc(approval.Approved, func(subject string) bool { return subject == SubjectUnchecked })
+	// An approval at the handover covers neither what could not be checked then, nor a later freeze.
+	stored := slices.DeleteFunc(approval.Approved, func(subject string) bool {
+		return subject == SubjectUnchecked || subject == SubjectFreeze
+	})
 	if c.approve(union(stored, approved)).IsBlocked() {
 		return c.Code().Wrap(fmt.Errorf("the agent keeps account %q: %s. Fix that and try again, or add %s",
 			name, c.Problem(), c.ApproveFlag()))
@@ -125,14 +145,26 @@ func (s *Service) CheckReturn(ctx context.Context, actor, name string, approved 
 	return s.AuditApproved(ctx, actor, name, c)
 }
 
-// CheckExplicitReturn is CheckReturn for a return that is not a removal. It covers only accounts that matched at their
-// handover. For an earlier replacement, the return is what restores the account's behavior.
-func (s *Service) CheckExplicitReturn(ctx context.Context, actor, name string, approved []string) error {
-	approval, err := s.index.Approval(ctx, name)
-	if err != nil || !approval.Match.IsVerified() {
+// addFreezes adds the freezes that a return would end, because they do not apply to a built-in account.
+func (s *Service) addFreezes(ctx context.Context, c *Comparison, name string) error {
+	hasBuiltIn, err := s.index.IsReplacement(ctx, name)
+	if err != nil || !hasBuiltIn {
 		return err
 	}
-	return s.CheckReturn(ctx, actor, name, approved)
+	freezes, err := s.opts.Store.Freezes(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, f := range freezes {
+		if !glob.Match(f.Pattern, name) {
+			continue
+		}
+		until := time.UnixMilli(f.ExpiresAt).UTC().Format("2006-01-02 15:04 UTC")
+		c.add(SubjectFreeze, fmt.Sprintf("the built-in account would accept changes, although %s froze %q until %s (%s)",
+			f.Actor, f.Pattern, until, f.Reason), "lift the freeze, or wait until it expires")
+	}
+	return nil
 }
 
 // Return returns an account from an agent's configuration to the built-in provider, and waits until Clouddriver
