@@ -29,7 +29,7 @@ type returnCase struct {
 	wantOutput   string
 }
 
-const confirmedOutput = "Clouddriver confirmed"
+const confirmedOutput = "Clouddriver has polled the account"
 
 func returnCases() []returnCase {
 	return []returnCase{
@@ -37,7 +37,7 @@ func returnCases() []returnCase {
 		{"removed", 2, false, "account remove removed --yes", confirmedOutput},
 		{"deactivated", 2, true, "account deactivate deactivated", confirmedOutput},
 		{"deleted", 1, true, "account remove deleted --yes", confirmedOutput},
-		{"rolled-back", 1, true, "adopt --rollback --yes --accounts rolled-back", "rolled back"},
+		{"rolled-back", 1, true, "adopt --rollback --yes --accounts rolled-back", "rolled back  -"},
 	}
 }
 
@@ -94,6 +94,45 @@ func TestReturn_KeepsViewsAndDeploys(t *testing.T) {
 	}
 }
 
+// Clouddriver's scheduler loses the poll of a caching agent that is removed while the scheduler takes its lock.
+func TestReturn_PollsAfterSchedulerRace(t *testing.T) {
+	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
+		t.Run(version, func(t *testing.T) {
+			f := startReturnFixture(t, version)
+			ctx := must.Context(t, 10*time.Minute)
+			f.deployShop(ctx)
+
+			resume := f.pauseScheduler(ctx, "released/KubernetesCoreCachingAgent[1/1]")
+			f.expectOutput(ctx, "account allow-replacement released", "")
+			f.awaitServedBy(ctx, t, "released", "agent")
+			resume()
+			f.awaitAgentRows(ctx, "released")
+
+			f.expectOutput(ctx, "account release released --yes", confirmedOutput)
+			f.awaitPolledRows(ctx, "released")
+		})
+	}
+}
+
+// pauseScheduler blocks Clouddriver's scheduler in the statement that locks a caching agent, until resume is called.
+func (f *returnFixture) pauseScheduler(ctx context.Context, cachingAgent string) (resume func()) {
+	conn, err := f.db.Conn(ctx)
+	must.NoError(f.t, err)
+	run := func(statement string) {
+		_, err := conn.ExecContext(ctx, statement)
+		must.NoError(f.t, err)
+	}
+
+	run("DO GET_LOCK('pause', 0)")
+	run(`CREATE TRIGGER pause BEFORE INSERT ON cats_agent_locks FOR EACH ROW
+ IF NEW.agent_name = '` + cachingAgent + `' THEN DO GET_LOCK('pause', 300), RELEASE_LOCK('pause'); END IF`)
+	f.awaitRows(ctx, true, "information_schema.processlist", "state = 'User lock'")
+	return func() {
+		run("DO RELEASE_LOCK('pause')")
+		must.NoError(f.t, conn.Close())
+	}
+}
+
 func startReturnFixture(t *testing.T, version string) *returnFixture {
 	t.Helper()
 	cli := testenv.Program(t, testenv.CLIProgram)
@@ -127,9 +166,6 @@ func configureBuiltInAccounts(config map[string]any) {
 	}
 	config["sql"].(map[string]any)["unknown-agent-cleanup-agent"] = map[string]any{"enabled": true,
 		"minRecordAgeSeconds": 0}
-	// If an account is replaced while Clouddriver's scheduler locks one of its caching agents, the scheduler counts
-	// that agent as running, and does not start it after a return. By default, that lasts for an hour.
-	config["sql"].(map[string]any)["agent"] = map[string]any{"zombie-threshold-ms": 90_000}
 }
 
 func configureWaitingAccounts(config map[string]any) {

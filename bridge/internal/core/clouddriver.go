@@ -35,6 +35,7 @@ func (c *Core) newPluginServer() (*plugin.Server, error) {
 		CacheProber:   c.CacheProber,
 		Prefetcher:    c.prefetcher,
 		BuiltIn:       c.Registry.BuiltIn(),
+		Returning:     c.Registry.Returning,
 		CallTracker:   c.PluginCalls,
 		Status:        c.pluginStatus,
 		Metrics:       c.Metrics,

@@ -56,6 +56,9 @@ type Plugin struct {
 	latestList, heldList *clouddriverv1.WatchAccountsResponse
 	lastReport           *clouddriverv1.ReportBuiltInAccountsRequest
 	digest               string
+	// returning lists the accounts whose polls the bridge has asked for, and pollResult is their result.
+	returning  []string
+	pollResult clouddriverv1.Polls_Result
 }
 
 // Start runs a fake plugin until the test ends. It returns after the bridge has stored the first report.
@@ -67,6 +70,7 @@ func Start(t testing.TB, opts Options) *Plugin {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Plugin{opts: opts, cancel: cancel, client: NewClient("http://"+opts.Address, opts.SecretFile)}
+	p.pollResult = clouddriverv1.Polls_RESULT_SUCCEEDED
 	t.Cleanup(p.Stop)
 	for _, account := range opts.Configured {
 		p.configured = append(p.configured, toStruct(t, account))
@@ -158,6 +162,8 @@ func (p *Plugin) reportOwners(ctx context.Context) {
 	p.mu.Lock()
 	list := cmp.Or(p.heldList, p.latestList)
 	lastReport := p.lastReport
+	returning := p.returning
+	pollResult := p.pollResult
 	renewal := &clouddriverv1.RenewBuiltInReportRequest{Replica: p.opts.Replica, Digest: p.digest}
 	p.mu.Unlock()
 	if list == nil {
@@ -165,14 +171,25 @@ func (p *Plugin) reportOwners(ctx context.Context) {
 	}
 
 	report := &clouddriverv1.ReportBuiltInAccountsRequest{Replica: p.opts.Replica, Host: p.opts.Replica}
+	report.ReportsPolls = true
 	for _, account := range p.builtIn {
 		account = proto.CloneOf(account)
 		account.Owner = findOwner(list, account.GetName())
+		if slices.Contains(returning, account.GetName()) {
+			agent := account.GetName() + "/KubernetesCoreCachingAgent[1/1]"
+			account.Polls = &clouddriverv1.Polls{Results: map[string]clouddriverv1.Polls_Result{agent: pollResult}}
+		}
 		report.Accounts = append(report.Accounts, account)
 	}
 	if proto.Equal(report, lastReport) {
 		response, err := p.client.RenewBuiltInReport(ctx, connect.NewRequest(renewal))
-		if err != nil || response.Msg.GetRenewed() {
+		if err != nil {
+			return
+		}
+		if response.Msg.GetRenewed() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.returning = response.Msg.GetReturning()
 			return
 		}
 	}
@@ -185,6 +202,14 @@ func (p *Plugin) reportOwners(ctx context.Context) {
 	defer p.mu.Unlock()
 	p.lastReport = report
 	p.digest = response.Msg.GetDigest()
+	p.returning = response.Msg.GetReturning()
+}
+
+// SetPollResult sets the result that the plugin reports for the polls of returning accounts. The default is success.
+func (p *Plugin) SetPollResult(result clouddriverv1.Polls_Result) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pollResult = result
 }
 
 // findOwner applies the rules of AccountSource.java.

@@ -27,6 +27,12 @@ func checkReturns(_ context.Context, env *checkInput) (findings []Finding) {
 			f.Text = "Clouddriver has not confirmed " + subject + ", so deployments may fail"
 			f.Fix = "check that every Clouddriver is running, and search its log for the account"
 		}
+		if phase == store.PhaseSweeping {
+			f.Text = "Clouddriver has not polled " + summarizeNames(names) + " since the return to the built-in " +
+				"provider, so the views are outdated"
+			f.Fix = "check that Clouddriver can read the cluster, and search the log of the replicas that cache " +
+				"for the account"
+		}
 		findings = append(findings, f)
 	}
 	return findings

@@ -49,7 +49,7 @@ To undo the release, run "fairlead account resume".`,
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 				fmt.Fprintf(w, "Released account %s%s. To undo, run \"fairlead account resume %s\".\n",
 					args[0], describeDeletedRows(o, c, response), shell.Quote(args[0]))
-				cmdutil.PrintBuiltInReturn(w, args[0], response.GetBuiltInReturn())
+				cmdutil.PrintBuiltInReturn(w, args[0], response)
 			})
 		},
 	}

@@ -334,7 +334,7 @@ func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.Dy
 		}
 		for _, r := range list {
 			if cmdutil.IsBuiltInReturn(r.GetBuiltInReturn()) {
-				cmdutil.PrintBuiltInReturn(w, r.GetName(), r.GetBuiltInReturn())
+				cmdutil.PrintBuiltInReturn(w, r.GetName(), r)
 			}
 		}
 		printImpacts(w, impacts)

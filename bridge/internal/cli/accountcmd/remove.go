@@ -161,7 +161,7 @@ func removeDeclaredAccount(o *cmdutil.Options, c *cobra.Command, name string,
 	return printWithImpacts(o, c, response, impacts, func(w io.Writer) {
 		fmt.Fprintf(w, "Removed account %s%s.\n", name, describeDeletedRows(o, c, response))
 		if cmdutil.IsBuiltInReturn(response.GetBuiltInReturn()) {
-			cmdutil.PrintBuiltInReturn(w, name, response.GetBuiltInReturn())
+			cmdutil.PrintBuiltInReturn(w, name, response)
 		} else {
 			fmt.Fprintln(w, "An agent that still declares the account will add it again.")
 		}

@@ -1,18 +1,26 @@
 package migratecmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/migration"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// runRollback rolls back the adopted accounts in batches, so that it can report progress and no request exceeds a
-// proxy's timeout. The batch size is the number of accounts that a bridge rolls back concurrently.
+// maxConcurrentBatches is how many batches it takes to keep Clouddriver busy. The bridge switches one batch at a time,
+// while the others wait for their tasks and their first polls.
+const maxConcurrentBatches = 4
+
+// runRollback rolls back the adopted accounts that match --accounts.
 func (a *adoptFlags) runRollback(d *migrationClient) error {
 	accounts, err := a.listAdoptedAccounts(d)
 	if err != nil {
@@ -24,30 +32,57 @@ func (a *adoptFlags) runRollback(d *migrationClient) error {
 	}
 	slices.Sort(names)
 	cmdutil.WarnAboutGroups(d.opts, d.cmd, names...)
-	start, rolledBack := time.Now(), 0
-	all := &adminv1.RollbackMigrationResponse{}
-	for batch := range slices.Chunk(names, migration.RollbackBatchSize) {
-		d.opts.ProgressMessage = fmt.Sprintf("%d of %d rolled back, %d in progress", rolledBack, len(names), len(batch))
-		response, err := d.rollBack(&adminv1.RollbackMigrationRequest{Accounts: batch, Approve: a.approved})
-		if err != nil {
-			return d.addResumeHint(err)
-		}
-		for _, r := range response.GetResults() {
-			if r.GetDone() {
-				rolledBack++
-			}
-		}
-		all.Results = append(all.Results, response.GetResults()...)
-		if len(names) > migration.RollbackBatchSize {
-			fmt.Fprintf(d.opts.StatusWriter(d.cmd), "%d of %d rolled back after %s.\n", rolledBack, len(names),
-				time.Since(start).Round(time.Second))
-		}
+	all, err := a.rollBackBatches(d, names)
+	if err != nil {
+		return d.addResumeHint(err)
 	}
 	if len(all.GetResults()) == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "nothing to roll back: no matching account is currently migrated by \"fairlead adopt\"\n"+
 			`To return any other account to the built-in provider, run "fairlead account release NAME --yes".`)
 	}
 	return d.printRollbackResults(all)
+}
+
+// rollBackBatches sends a request for each batch, so that it can report progress and no request exceeds a proxy's
+// timeout. The first failed request cancels the others.
+func (a *adoptFlags) rollBackBatches(d *migrationClient, names []string) (*adminv1.RollbackMigrationResponse, error) {
+	d.opts.ProgressMessage = "rolling back " + english.Pluralize(len(names), "account")
+	start := time.Now()
+	all := &adminv1.RollbackMigrationResponse{}
+	rolledBack := 0
+	var mu sync.Mutex // It guards all and rolledBack.
+
+	requests, ctx := errgroup.WithContext(d.cmd.Context())
+	requests.SetLimit(maxConcurrentBatches)
+	for batch := range slices.Chunk(names, migration.RollbackBatchSize) {
+		requests.Go(func() error {
+			request := &adminv1.RollbackMigrationRequest{Accounts: batch, Approve: a.approved}
+			response, err := d.client.RollbackMigration(ctx, request)
+			if err != nil {
+				return err
+			}
+
+			mu.Lock()
+			defer mu.Unlock()
+			all.Results = append(all.Results, response.GetResults()...)
+			for _, r := range response.GetResults() {
+				if r.GetDone() {
+					rolledBack++
+				}
+			}
+			if len(names) > migration.RollbackBatchSize {
+				d.showProgress("")
+				fmt.Fprintf(d.opts.StatusWriter(d.cmd), "%d of %d rolled back after %s.\n", rolledBack, len(names),
+					time.Since(start).Round(time.Second))
+			}
+			return nil
+		})
+	}
+	err := requests.Wait()
+	slices.SortFunc(all.GetResults(), func(a, b *adminv1.MigrationResult) int {
+		return cmp.Compare(a.GetAccount(), b.GetAccount())
+	})
+	return all, err
 }
 
 // listAdoptedAccounts returns the adopted accounts that match --accounts, newest first. It omits accounts that were

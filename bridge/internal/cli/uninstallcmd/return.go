@@ -41,7 +41,7 @@ func printReturn(out io.Writer, name string, response *adminv1.ReleaseAccountRes
 	switch {
 	case cmdutil.IsBuiltInReturn(response.GetBuiltInReturn()):
 		fmt.Fprintf(out, "Released account %s (cache kept).\n", name)
-		cmdutil.PrintBuiltInReturn(out, name, response.GetBuiltInReturn())
+		cmdutil.PrintBuiltInReturn(out, name, response)
 	case isPolling:
 		fmt.Fprintf(out, "Released account %s.\n", name)
 	default:

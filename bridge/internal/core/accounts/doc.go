@@ -16,7 +16,8 @@
 //
 // A return is the only way from an agent back to a built-in account. The agent is fenced, and its rows stay until polls
 // have replaced them. It runs operations until Clouddriver has confirmed the switch and earlier tasks have finished.
-// Only then does the account leave the registry. store.ReturnPhase lists the phases.
+// Only then does the account leave the registry. The return is complete after Clouddriver's first poll.
+// store.ReturnPhase lists the phases.
 //
 // A declaration has three forms. The agent's config.Account includes credentials. link.v1.Account is what the agent
 // sends and the registry stores. plugin.accountDefinition converts that to Clouddriver's ManagedAccount.

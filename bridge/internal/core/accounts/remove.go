@@ -22,9 +22,12 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 		return 0, false, err
 	}
 	if needsReturn {
-		return 0, true, r.returnAccount(ctx, name, store.CauseRemoval)
+		return 0, true, r.returnUntilPolled(ctx, name, store.CauseRemoval)
 	}
-	return r.removeImmediately(ctx, name)
+	if deleted, found, err = r.removeImmediately(ctx, name); err != nil {
+		return deleted, found, err
+	}
+	return deleted, found, r.AwaitFirstPoll(ctx, name) // An earlier call may have started a return.
 }
 
 // CheckRemoval returns the reason why a user must not remove or return an account now, or "". Removing an account that
@@ -59,6 +62,7 @@ func (r *Registry) RemovalRejection(name string) string {
 
 // RemoveDynamic is like Remove for a dynamic account. Connected agents finish Clouddriver's running tasks even if no
 // built-in account takes the name. An account that has since been added to an agent configuration is not removed.
+// RemoveDynamic does not wait for the first poll, so that a user can activate an account that Clouddriver never polls.
 func (r *Registry) RemoveDynamic(ctx context.Context, name string) error {
 	needsReturn, err := r.needsReturn(ctx, name)
 	if err != nil || r.isInAgentConfiguration(name) {

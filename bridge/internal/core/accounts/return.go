@@ -40,15 +40,23 @@ func (r *Registry) ReturnsToBuiltIn(ctx context.Context, name string) (bool, err
 	return !isSealed, err
 }
 
-// ReturnOutcome returns the outcome for an account that has just left the registry. It returns "" for an account that
-// an agent has kept, or that left without a return.
+// ReturnOutcome returns the outcome of the switch for an account that has just left the registry. It returns "" for an
+// account that an agent has kept, or that left without a return.
 func (r *Registry) ReturnOutcome(name string) store.ReturnOutcome {
 	ret := r.returnOf(name)
 	isDeclaredAgain := r.Has(name) && !ret.IsPending()
 	if isDeclaredAgain {
 		return ""
 	}
+	if ret.Outcome.IsConfirmed() {
+		return store.ReturnConfirmed
+	}
 	return ret.Outcome
+}
+
+// HasSwitched reports whether Clouddriver has stopped using the agent's account with this name.
+func (r *Registry) HasSwitched(name string) bool {
+	return !r.Has(name) || r.returnOf(name).Phase == store.PhaseDraining
 }
 
 // IsUnlisted reports whether Clouddriver must stop using an account whose agents still run operations.
@@ -113,6 +121,16 @@ func (r *Registry) needsReturn(ctx context.Context, name string) (bool, error) {
 		return true, nil
 	}
 	return r.ReturnsToBuiltIn(ctx, name)
+}
+
+// returnUntilPolled is like returnAccount, but also waits for Clouddriver's first poll.
+func (r *Registry) returnUntilPolled(ctx context.Context, name string, cause store.ReturnCause) error {
+	ctx, cancel := context.WithTimeout(ctx, returnTimeout)
+	defer cancel()
+	if err := r.returnAccount(ctx, name, cause); err != nil {
+		return err
+	}
+	return r.AwaitFirstPoll(ctx, name)
 }
 
 // returnAccount starts or joins the return of an account, and waits until the account has left the registry.

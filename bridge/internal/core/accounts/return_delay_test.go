@@ -16,11 +16,21 @@ func TestDelayedReturns_ListsOverdueVisibleAccounts(t *testing.T) {
 		"hidden":   {Phase: store.PhaseSwitching, Since: minuteAgo},
 		"new":      {Phase: store.PhaseSwitching, Since: now.UnixMilli()},
 		"draining": {Phase: store.PhaseDraining, Since: minuteAgo},
-		"returned": {Phase: store.PhaseSweeping},
+		"polling":  {Phase: store.PhaseSweeping, Outcome: store.ReturnConfirmed, Since: minuteAgo},
+		"lost":     {Phase: store.PhaseSweeping, Outcome: store.ReturnConfirmed},
+		"failing":  {Phase: store.PhaseSweeping, Outcome: store.ReturnPollFailed},
+		"unknown":  {Phase: store.PhaseSweeping, Outcome: store.ReturnPollUnknown},
+		"polled":   {Phase: store.PhaseSweeping, Outcome: store.ReturnPolled},
+		"uncached": {Phase: store.PhaseSweeping, Outcome: store.ReturnPollDisabled},
+		"removed":  {Phase: store.PhaseSweeping, Outcome: store.ReturnWithoutBuiltIn},
 	}}
 
 	got := r.DelayedReturns(now, func(name string) bool { return name != "hidden" })
-	if want := (map[store.ReturnPhase][]string{store.PhaseSwitching: {"stuck"}}); !reflect.DeepEqual(got, want) {
+	want := map[store.ReturnPhase][]string{
+		store.PhaseSwitching: {"stuck"},
+		store.PhaseSweeping:  {"failing", "lost", "unknown"},
+	}
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

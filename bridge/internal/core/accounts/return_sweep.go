@@ -12,7 +12,7 @@ import (
 const (
 	// sweepInterval is the time between two sweeps. A poll that has written no row for this long has finished.
 	sweepInterval = 5 * time.Second
-	// idleSweepInterval replaces sweepInterval for an account that was not polled within remainingPollsTimeout.
+	// idleSweepInterval replaces sweepInterval after remainingPollsTimeout.
 	idleSweepInterval = time.Minute
 	// remainingPollsTimeout is how long after an account's first poll its other caching agents have to finish. What
 	// they have not polled by then is a namespace or kind that the built-in account does not cache.
@@ -21,7 +21,7 @@ const (
 	firstPollTimeout = 24 * time.Hour
 )
 
-// sweepRows deletes the rows of an account that has left the registry.
+// sweepRows deletes the rows of an account that has left the registry, and records Clouddriver's first poll.
 func (r *Registry) sweepRows(ctx context.Context, ret store.AccountReturn) error {
 	if ret.Outcome == store.ReturnWithoutBuiltIn {
 		if err := r.deleteAllRows(ctx, ret.Account); err != nil {
@@ -32,26 +32,34 @@ func (r *Registry) sweepRows(ctx context.Context, ret store.AccountReturn) error
 
 	start := time.UnixMilli(ret.Since)
 	deadline := start.Add(firstPollTimeout)
-	var state cache.RetainedSweep
+	var rows cache.RetainedSweep
 	for {
-		wasPolled := state.PolledRows > 0
-		err := r.runCacheTask(ctx, func(ctx context.Context) (err error) {
-			state, err = r.sweepOnce(ctx, ret.Account, state, deadline)
-			return err
-		})
+		reported, err := r.builtIn.PollStatus(ctx, ret.Account)
 		if err != nil {
 			return err
 		}
-		if state.IsComplete {
+		hadPolledRows := rows.PolledRows > 0
+		if rows, err = r.sweepOnce(ctx, ret.Account, rows, deadline); err != nil {
+			return err
+		}
+
+		isAbandoned := r.Has(ret.Account) || time.Now().After(deadline)
+		outcome := judgeFirstPoll(ret.Outcome, reported, rows, time.Since(start))
+		if outcome != ret.Outcome && !isAbandoned {
+			return r.opts.Store.RecordFirstPoll(ctx, ret, outcome) // The phase then runs again.
+		}
+		expectsPoll := outcome == store.ReturnConfirmed || outcome == store.ReturnPollFailed
+		canEnd := isAbandoned || !expectsPoll
+		if rows.IsComplete && canEnd {
 			return r.advanceReturn(ctx, ret, store.PhaseDone)
 		}
 
-		isPolled := state.PolledRows > 0
-		if isPolled && !wasPolled {
+		hasPolledRows := rows.PolledRows > 0
+		if hasPolledRows && !hadPolledRows && !expectsPoll {
 			deadline = time.Now().Add(remainingPollsTimeout)
 		}
 		interval := sweepInterval
-		if !isPolled && time.Since(start) > remainingPollsTimeout {
+		if time.Since(start) > remainingPollsTimeout {
 			interval = idleSweepInterval
 		}
 		if err := backoff.Sleep(ctx, interval); err != nil {
@@ -63,17 +71,19 @@ func (r *Registry) sweepRows(ctx context.Context, ret store.AccountReturn) error
 // sweepOnce deletes the agent's rows that polls have replaced. After the deadline, it deletes the others too.
 func (r *Registry) sweepOnce(ctx context.Context, name string, previous cache.RetainedSweep,
 	deadline time.Time) (cache.RetainedSweep, error) {
-	fence, isVacant, err := r.opts.Store.VacantFence(ctx, name)
-	if err != nil {
-		return previous, err
-	}
-	if !isVacant { // An agent has the account again, and resyncs its rows.
-		return cache.RetainedSweep{IsComplete: true}, nil
-	}
-	if time.Now().After(deadline) {
-		return cache.RetainedSweep{IsComplete: true}, r.opts.Cache.DeleteRetainedRows(ctx, fence)
-	}
-	return r.opts.Cache.SweepRetainedRows(ctx, fence, previous)
+	result := cache.RetainedSweep{IsComplete: true}
+	err := r.runCacheTask(ctx, func(ctx context.Context) error {
+		fence, isVacant, err := r.opts.Store.VacantFence(ctx, name)
+		if err != nil || !isVacant { // An agent that has the account again resyncs its rows.
+			return err
+		}
+		if time.Now().After(deadline) {
+			return r.opts.Cache.DeleteRetainedRows(ctx, fence)
+		}
+		result, err = r.opts.Cache.SweepRetainedRows(ctx, fence, previous)
+		return err
+	})
+	return result, err
 }
 
 // deleteAllRows deletes the rows of an account whose name nobody has taken.

@@ -26,6 +26,7 @@ func (f *returnFixture) startBridge(t *testing.T, name string) *accounts.Registr
 	t.Helper()
 	opts := accounts.Options{
 		DrainPeriod: 100 * time.Millisecond,
+		GroupNames:  func() []string { return nil },
 		Cache:       &fakeCache{err: errors.New("a return must not delete the rows")},
 	}
 	return startRegistryWithOptions(t, f.DB, name, opts, func(r *accounts.Registry) {
@@ -87,6 +88,7 @@ func TestReturn(t *testing.T) {
 		"a failed start is not a cancellation":        testFailedReturnStart,
 		"a resume cancels it":                         testCanceledReturn,
 		"it ends if the built-in account is deleted":  testReturnWithoutBuiltIn,
+		"it ends after the first poll":                testReturnAwaitsFirstPoll,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -185,6 +187,43 @@ func testReturnAfterRestart(t *testing.T, f *returnFixture) {
 	close(f.confirmed)
 	must.Eventually(t, time.Minute, "the return completes",
 		func() bool { return r.IsReturned("prod") && !r.Has("prod") })
+}
+
+func testReturnAwaitsFirstPoll(t *testing.T, f *returnFixture) {
+	close(f.confirmed)
+	report := func(r *accounts.Registry, status builtin.PollStatus) {
+		account := builtin.Account{Name: "prod", Provider: "kubernetes", Owner: builtin.OwnerBuiltIn,
+			Polls: map[string]builtin.PollStatus{"prod/KubernetesCoreCachingAgent[1/1]": status}}
+		_, err := r.BuiltIn().Record(t.Context(), "a",
+			builtin.Report{Host: "a", ReportsPolls: true, Accounts: []builtin.Account{account}}, nil)
+		must.NoError(t, err)
+	}
+	var result <-chan error
+	t.Run("first process", func(t *testing.T) {
+		r := f.startBridge(t, "one")
+		f.replaceBuiltIn(t, r, "prod")
+		report(r, builtin.PollPending)
+		result = beginReturn(t, r, "prod", r.Return)
+		must.Eventually(t, time.Minute, "the account waits for its first poll",
+			func() bool { return r.Returning()["prod"].Phase == store.PhaseSweeping })
+	})
+	if err := <-result; err == nil {
+		t.Error("the return succeeded without a poll")
+	}
+
+	r := f.startBridge(t, "one")
+	for _, repeat := range []func(context.Context, string) (int, bool, error){r.Return, r.Remove} {
+		if _, _, err := repeat(must.Context(t, time.Second), "prod"); err == nil {
+			t.Error("a repeated command succeeded without a poll")
+		}
+	}
+	report(r, builtin.PollSucceeded)
+	_, _, err := r.Return(t.Context(), "prod")
+	must.NoError(t, err)
+	expectOutcome(t, r, "prod", store.ReturnConfirmed)
+	if got := r.FirstPoll("prod"); got != builtin.PollSucceeded || len(r.Returning()) > 0 {
+		t.Errorf("got the first poll %q, and the returning accounts %v", got, r.Returning())
+	}
 }
 
 func testCanceledReturn(t *testing.T, f *returnFixture) {

@@ -20,10 +20,10 @@ func (r *Registry) Return(ctx context.Context, name string) (deleted int, found 
 		return 0, false, err
 	}
 	if needsReturn {
-		return 0, true, r.returnAccount(ctx, name, store.CauseExplicitReturn)
+		return 0, true, r.returnUntilPolled(ctx, name, store.CauseExplicitReturn)
 	}
 	if !r.Has(name) { // The account is unknown or already returned. Any cached rows are Clouddriver's.
-		return 0, r.IsReturned(name), nil
+		return 0, r.IsReturned(name), r.AwaitFirstPoll(ctx, name)
 	}
 
 	if err := r.builtIn.RetainReservation(ctx, name); err != nil {

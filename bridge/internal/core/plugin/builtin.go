@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"connectrpc.com/connect"
@@ -37,7 +38,8 @@ func (s *Server) ReportBuiltInAccounts(ctx context.Context,
 		}
 	}
 	digest, err := s.opts.BuiltIn.Record(ctx, r.Msg.GetReplica(), s.toBuiltInReport(r.Msg), loaded)
-	return ResponseOrUnavailable(&clouddriverv1.ReportBuiltInAccountsResponse{Digest: digest}, err)
+	response := &clouddriverv1.ReportBuiltInAccountsResponse{Digest: digest, Returning: s.returningNames()}
+	return ResponseOrUnavailable(response, err)
 }
 
 // RenewBuiltInReport records that the last report of a Clouddriver replica is still true.
@@ -47,11 +49,37 @@ func (s *Server) RenewBuiltInReport(ctx context.Context, r *connect.Request[clou
 		return connect.NewResponse(&clouddriverv1.RenewBuiltInReportResponse{}), nil
 	}
 	renewed, err := s.opts.BuiltIn.Renew(ctx, r.Msg.GetReplica(), r.Msg.GetDigest())
-	return ResponseOrUnavailable(&clouddriverv1.RenewBuiltInReportResponse{Renewed: renewed}, err)
+	response := &clouddriverv1.RenewBuiltInReportResponse{Renewed: renewed, Returning: s.returningNames()}
+	return ResponseOrUnavailable(response, err)
+}
+
+func (s *Server) returningNames() []string {
+	if s.opts.Returning == nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(s.opts.Returning()))
+}
+
+func toPollStatuses(polls *clouddriverv1.Polls) map[string]builtin.PollStatus {
+	if polls == nil {
+		return nil
+	}
+	statuses := map[string]builtin.PollStatus{}
+	for agent, result := range polls.GetResults() {
+		switch result {
+		case clouddriverv1.Polls_RESULT_SUCCEEDED:
+			statuses[agent] = builtin.PollSucceeded
+		case clouddriverv1.Polls_RESULT_FAILED:
+			statuses[agent] = builtin.PollFailed
+		default:
+			statuses[agent] = builtin.PollPending
+		}
+	}
+	return statuses
 }
 
 func (s *Server) toBuiltInReport(m *clouddriverv1.ReportBuiltInAccountsRequest) builtin.Report {
-	report := builtin.Report{Host: m.GetHost()}
+	report := builtin.Report{Host: m.GetHost(), ReportsPolls: m.GetReportsPolls()}
 	for _, a := range m.GetAccounts() {
 		report.Accounts = append(report.Accounts, s.toBuiltInAccount(a))
 		names := builtin.PropertyNames(a.GetProperties().AsMap())
@@ -61,7 +89,7 @@ func (s *Server) toBuiltInReport(m *clouddriverv1.ReportBuiltInAccountsRequest) 
 }
 
 func (s *Server) toBuiltInAccount(a *clouddriverv1.BuiltInAccount) builtin.Account {
-	account := builtin.Account{Name: a.GetName(), Provider: a.GetProvider()}
+	account := builtin.Account{Name: a.GetName(), Provider: a.GetProvider(), Polls: toPollStatuses(a.GetPolls())}
 	if access, err := json.Marshal(a.GetAccess().AsMap()); err == nil && a.GetAccess() != nil {
 		account.Permissions = permission.Parse(access)
 	}

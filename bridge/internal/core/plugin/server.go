@@ -24,6 +24,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/prefetch"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -80,6 +81,8 @@ type Options struct {
 	CacheProber *cacheprobe.Prober
 	// BuiltIn decides which accounts may replace Clouddriver's own. If it is nil, none may.
 	BuiltIn *builtin.Index
+	// Returning is accounts.Registry.Returning. It may be nil.
+	Returning func() map[string]store.AccountReturn
 	// CallTracker tracks the plugin's calls to the server. If it is nil, the server creates its own tracker.
 	CallTracker *CallTracker
 	Status      func() Status

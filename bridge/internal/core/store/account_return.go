@@ -36,7 +36,7 @@ const (
 	PhaseDone ReturnPhase = "done"
 )
 
-// ReturnOutcome is the result of the switch. The values are stored.
+// ReturnOutcome is the result of the switch, and later that of Clouddriver's first poll. The values are stored.
 type ReturnOutcome string
 
 // These are the outcomes of a return.
@@ -46,7 +46,23 @@ const (
 	ReturnUnconfirmed ReturnOutcome = "unconfirmed"
 	// ReturnWithoutBuiltIn means that no built-in account takes the name.
 	ReturnWithoutBuiltIn ReturnOutcome = "none"
+
+	// The outcomes below replace ReturnConfirmed in PhaseSweeping. Only ReturnPolled is final.
+
+	// ReturnPolled means that Clouddriver has polled the built-in account.
+	ReturnPolled ReturnOutcome = "polled"
+	// ReturnPollFailed means that Clouddriver's polls have not read the cluster so far.
+	ReturnPollFailed ReturnOutcome = "poll-failed"
+	// ReturnPollUnknown means that a plugin is too old to report polls, and that no row proves one.
+	ReturnPollUnknown ReturnOutcome = "poll-unknown"
+	// ReturnPollDisabled means that no running Clouddriver caches the account.
+	ReturnPollDisabled ReturnOutcome = "poll-disabled"
 )
+
+// IsConfirmed reports whether Clouddriver has confirmed that it uses the built-in account.
+func (o ReturnOutcome) IsConfirmed() bool {
+	return o != "" && o != ReturnUnconfirmed && o != ReturnWithoutBuiltIn
+}
 
 // AccountReturn is a row of fairlead_return. All statements on that table use its primary key or read the whole table.
 type AccountReturn struct {
@@ -55,7 +71,7 @@ type AccountReturn struct {
 	Phase   ReturnPhase
 	// Outcome is empty until it is known.
 	Outcome ReturnOutcome
-	// Since is the start of the phase, in Unix milliseconds.
+	// Since is the start of the phase, in Unix milliseconds. The first poll restarts PhaseSweeping.
 	Since int64
 }
 
@@ -64,7 +80,8 @@ func (r AccountReturn) IsPending() bool { return r.Phase == PhasePreparing || r.
 
 // AwaitsFirstPoll reports whether Clouddriver uses the built-in account, and is not known to have polled it.
 func (r AccountReturn) AwaitsFirstPoll() bool {
-	return r.Phase == PhaseSweeping && r.Outcome == ReturnConfirmed
+	expectsPoll := r.Outcome.IsConfirmed() && r.Outcome != ReturnPolled && r.Outcome != ReturnPollDisabled
+	return r.Phase == PhaseSweeping && expectsPoll
 }
 
 // IsUnlisted reports whether the account is in the registry, but not in Clouddriver's list.
@@ -150,6 +167,21 @@ func (s *Store) AdvanceReturn(ctx context.Context, r AccountReturn, next ReturnP
 		return false, fmt.Errorf("cannot continue the return of account %q: %w", r.Account, err)
 	}
 	return advanced, nil
+}
+
+// RecordFirstPoll stores another outcome of a return in PhaseSweeping, unless r is outdated. ReturnPolled restarts the
+// phase, so that no bridge can overwrite that outcome.
+func (s *Store) RecordFirstPoll(ctx context.Context, r AccountReturn, outcome ReturnOutcome) error {
+	since := "since"
+	if outcome == ReturnPolled {
+		since = nowExpression
+	}
+	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_return SET outcome = ?, since = `+since+` WHERE `+
+		sameReturnCondition, append([]any{string(outcome)}, r.identity()...)...)
+	if err != nil {
+		return fmt.Errorf("cannot record the first poll of account %q: %w", r.Account, err)
+	}
+	return nil
 }
 
 func removeReturnedAccount(ctx context.Context, tx *sql.Tx, r AccountReturn) error {

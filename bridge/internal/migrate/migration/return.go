@@ -11,10 +11,15 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// confirmationTimeout limits one request's wait for Clouddriver. The CLI repeats the request.
-const confirmationTimeout = 15 * time.Second
+const (
+	// confirmationTimeout limits one request's wait for Clouddriver. The CLI repeats the request.
+	confirmationTimeout = 15 * time.Second
+	// switchWatchInterval is how often a batch checks the in-memory state of its returns.
+	switchWatchInterval = 100 * time.Millisecond
+)
 
 // findAdoptions returns the IDs of the accounts' waves that moved Clouddriver's own accounts.
 func (s *Service) findAdoptions(ctx context.Context, list []store.WaveAccount) (map[uint64]bool, error) {
@@ -60,12 +65,37 @@ func (s *Service) checkReturn(ctx context.Context, r *rollback, name string) err
 	return s.opts.Handover.CheckReturn(ctx, r.user.Name, name, r.Approved)
 }
 
-// returnReplaced returns an adopted account that is in an agent's configuration, however it got there.
-func (s *Service) returnReplaced(ctx context.Context, a store.WaveAccount) error {
-	if a.PlannedAction != intentReplace && !s.opts.Handover.IsInAgentConfiguration(a.Account) {
-		return nil
+// acquireSwitchSlot waits until no other batch of adopted accounts is switching. release is idempotent.
+func (s *Service) acquireSwitchSlot(ctx context.Context, r *rollback, batch []int) (release func(), err error) {
+	isAdopted := func(i int) bool { return r.adoptions[r.accounts[i].WaveID] }
+	if !slices.ContainsFunc(batch, isAdopted) {
+		return func() {}, nil
 	}
-	return s.opts.Handover.Return(ctx, a.Account)
+	select {
+	case s.switchSlot <- struct{}{}:
+		return sync.OnceFunc(func() { <-s.switchSlot }), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// awaitSwitch waits until Clouddriver has stopped using the agents of all named accounts, or until ctx is done.
+func (s *Service) awaitSwitch(ctx context.Context, names []string) {
+	usesAgent := func(name string) bool { return !s.opts.Registry.HasSwitched(name) }
+	for range wake.NowAndEvery(ctx, switchWatchInterval) {
+		if !slices.ContainsFunc(names, usesAgent) {
+			return
+		}
+	}
+}
+
+// awaitReturn waits for Clouddriver's first poll of an adopted account. It first returns an account that is in an
+// agent's configuration, however it got there.
+func (s *Service) awaitReturn(ctx context.Context, a store.WaveAccount) error {
+	if a.PlannedAction == intentReplace || s.opts.Handover.IsInAgentConfiguration(a.Account) {
+		return s.opts.Handover.Return(ctx, a.Account)
+	}
+	return s.opts.Registry.AwaitFirstPoll(ctx, a.Account)
 }
 
 // Confirm waits briefly until Clouddriver uses agents for the named accounts of the waves, and sets Unconfirmed where

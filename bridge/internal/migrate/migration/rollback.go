@@ -1,13 +1,16 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
@@ -73,10 +76,15 @@ func (s *Service) Rollback(ctx context.Context, user User, request RollbackReque
 			r.results[i] = failedResult(a.Account, reasoncode.PermissionDenied, permissionDeniedReason)
 		}
 	}
-	for _, batch := range splitIntoRollbackBatches(list, r.rows) {
-		if err := s.rollbackBatch(ctx, r, batch); err != nil {
-			return nil, err
-		}
+	batches := splitIntoRollbackBatches(list, r.rows)
+	errs := make([]error, len(batches))
+	var running sync.WaitGroup
+	for i, batch := range batches {
+		running.Go(func() { errs[i] = s.rollbackBatch(ctx, r, batch) })
+	}
+	running.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
 	}
 	return r.results, ctx.Err()
 }
@@ -86,8 +94,7 @@ func (s *Service) Rollback(ctx context.Context, user User, request RollbackReque
 // account's cache is not updated.
 const RollbackBatchSize = 15
 
-// splitIntoRollbackBatches splits list into batches that are rolled back one after another. Each batch holds indexes
-// into list.
+// splitIntoRollbackBatches splits list into batches. Each batch holds indexes into list.
 func splitIntoRollbackBatches(list []store.WaveAccount, rows map[string]store.DynamicAccount) [][]int {
 	var others, adopted []int
 	for i, a := range list {
@@ -106,6 +113,11 @@ func splitIntoRollbackBatches(list []store.WaveAccount, rows map[string]store.Dy
 
 // rollbackBatch rolls back the accounts at the indexes in batch, and stores their results.
 func (s *Service) rollbackBatch(ctx context.Context, r *rollback, batch []int) (err error) {
+	releaseSlot, err := s.acquireSwitchSlot(ctx, r, batch)
+	if err != nil {
+		return err
+	}
+	defer releaseSlot()
 	r.forEachAdopted(batch, func(a store.WaveAccount) error { return s.checkReturn(ctx, r, a.Account) })
 
 	var removing []string
@@ -126,10 +138,21 @@ func (s *Service) rollbackBatch(ctx context.Context, r *rollback, batch []int) (
 			started = append(started, a)
 		}
 	}
+
+	// The next batch switches while this one waits for its tasks and its first polls.
 	waitCtx, cancel := context.WithTimeout(ctx, rollbackTimeout)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		s.awaitSwitch(waitCtx, removing)
+		releaseSlot()
+	})
+	r.forEachAdopted(batch, func(a store.WaveAccount) error {
+		s.opts.DynamicAccounts.WaitUntilStable(waitCtx, []string{a.Account})
+		return s.awaitReturn(ctx, a)
+	})
 	s.opts.DynamicAccounts.WaitUntilStable(waitCtx, removing)
-	cancel()
-	r.forEachAdopted(batch, func(a store.WaveAccount) error { return s.returnReplaced(ctx, a) })
 
 	current, err := s.loadDynamicAccounts(ctx, started)
 	if err != nil {
@@ -208,6 +231,11 @@ func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAcc
 		return failedResult(a.Account, reasoncode.Terminating, "the account is still being removed ("+row.State+
 			"); run the rollback again"), nil
 	}
+	firstPoll := s.opts.Registry.FirstPoll(a.Account)
+	if firstPoll == builtin.PollPending { // The removal ended after rollbackTimeout.
+		return failedResult(a.Account, reasoncode.Terminating,
+			"Clouddriver has not polled the account yet; run the rollback again"), nil
+	}
 	if a.CachingSuspended {
 		if _, err := s.opts.Registry.ResumeAccount(ctx, a.Account); err != nil {
 			return Result{}, err
@@ -215,6 +243,7 @@ func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAcc
 	}
 	a.InWave, a.CachingSuspended, a.StatusMessage = false, false, "rolled back by "+user.Name
 	result := Result{Name: a.Account, Succeeded: true}
+	result.Reason = accounts.DescribeFirstPoll(firstPoll)
 	if s.opts.Registry.ReturnOutcome(a.Account) == store.ReturnUnconfirmed {
 		result.Reason = builtin.ErrCannotConfirm.Error()
 	}

@@ -35,7 +35,10 @@ type Registry interface {
 	List() (all []accounts.Account, revision string, complete bool)
 	ReturnedAccounts() map[string]time.Time
 	IsReturned(name string) bool
+	HasSwitched(name string) bool
 	ReturnOutcome(name string) store.ReturnOutcome
+	FirstPoll(name string) builtin.PollStatus
+	AwaitFirstPoll(ctx context.Context, name string) error
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
 	BuiltIn() *builtin.Index
 }
@@ -69,11 +72,15 @@ type Options struct {
 	Log               *slog.Logger
 }
 
-// Service plans, applies and rolls back waves. It is stateless, so every bridge returns the same results.
-type Service struct{ opts Options }
+// Service plans, applies and rolls back waves. Its state is in the database, so every bridge returns the same results.
+type Service struct {
+	opts Options
+	// switchSlot has an element while Clouddriver switches a batch of a rollback to the built-in accounts.
+	switchSlot chan struct{}
+}
 
 // New returns a Service.
-func New(opts Options) *Service { return &Service{opts: opts} }
+func New(opts Options) *Service { return &Service{opts: opts, switchSlot: make(chan struct{}, 1)} }
 
 // User is the caller of a migration or a rollback.
 type User struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/admin/apierror"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/core/cache/polls"
 	"github.com/fairlead/fairlead/bridge/internal/core/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
@@ -31,6 +32,7 @@ type Registry interface {
 	CheckTeamTakeover(name string) string
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
 	ReturnOutcome(name string) store.ReturnOutcome
+	FirstPoll(name string) builtin.PollStatus
 	Acknowledge(ctx context.Context, name string) (found bool, err error)
 }
 
@@ -104,6 +106,7 @@ func (l *AccountsHandler) RemoveAccount(ctx context.Context,
 	return connect.NewResponse(&adminv1.RemoveAccountResponse{
 		RowsDeleted:   uint64(deleted),
 		BuiltInReturn: string(cmp.Or(l.Registry.ReturnOutcome(name), store.ReturnWithoutBuiltIn)),
+		FirstPoll:     string(l.Registry.FirstPoll(name)),
 	}), nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/admin/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -42,6 +43,7 @@ type CachingRegistry interface {
 	Return(ctx context.Context, name string) (deleted int, found bool, err error)
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
 	ReturnOutcome(name string) store.ReturnOutcome
+	FirstPoll(name string) builtin.PollStatus
 	ReturnedOrUnlistedAccounts() map[string]time.Time
 }
 
@@ -86,6 +88,7 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 	return connect.NewResponse(&adminv1.ReleaseAccountResponse{
 		RowsDeleted:   uint64(deleted),
 		BuiltInReturn: string(cmp.Or(c.Registry.ReturnOutcome(name), store.ReturnWithoutBuiltIn)),
+		FirstPoll:     string(c.Registry.FirstPoll(name)),
 	}), nil
 }
 

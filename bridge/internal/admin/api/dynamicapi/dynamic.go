@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/scan"
@@ -80,6 +81,8 @@ type DynamicAccountsHandler struct {
 	Registry interface {
 		IsComplete() bool
 		ReturnOutcome(name string) store.ReturnOutcome
+		FirstPoll(name string) builtin.PollStatus
+		AwaitFirstPoll(ctx context.Context, name string) error
 	}
 	// Disabled makes the handler reject all changes. AllowedServers lists the API servers that kubeconfigs may use.
 	Disabled       bool
@@ -302,10 +305,20 @@ func (d *DynamicAccountsHandler) AwaitResults(ctx context.Context, results []*ad
 		}
 		hasLeft := r.GetAccount() == nil || r.GetAccount().GetState() == string(dynamic.Inactive)
 		if hasLeft && r.GetCode() == CodeStateChanged {
-			r.BuiltInReturn = string(d.Registry.ReturnOutcome(r.GetName()))
+			d.awaitReturn(waitCtx, r)
 		}
 	}
 	return nil
+}
+
+// awaitReturn waits for Clouddriver's first poll of an account that has left the registry, and updates the result.
+func (d *DynamicAccountsHandler) awaitReturn(ctx context.Context, r *adminv1.DynamicResult) {
+	if err := d.Registry.AwaitFirstPoll(ctx, r.GetName()); err != nil {
+		r.Reason = err.Error()
+		return
+	}
+	r.BuiltInReturn = string(d.Registry.ReturnOutcome(r.GetName()))
+	r.FirstPoll = string(d.Registry.FirstPoll(r.GetName()))
 }
 
 // PutDynamicAccounts creates or updates dynamic accounts.

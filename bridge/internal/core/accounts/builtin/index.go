@@ -47,6 +47,8 @@ type Account struct {
 	Settings json.RawMessage `json:"settings,omitempty"`
 	// Cache is nil if the plugin is too old to report it.
 	Cache *CacheSettings `json:"cache,omitempty"`
+	// Polls has the status of each of the replica's caching agents. It is nil unless the account is returning.
+	Polls map[string]PollStatus `json:"polls,omitzero"`
 
 	// isOnlyCached is true if the account is known only from its cached rows.
 	isOnlyCached bool

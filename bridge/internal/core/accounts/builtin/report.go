@@ -12,7 +12,9 @@ type Report struct {
 	Host string
 	// PropertyNames lists the properties that the replica's Kubernetes accounts have, including unknown properties.
 	PropertyNames []string
-	Accounts      []Account
+	// ReportsPolls is false if the plugin or its bridge is too old to set Account.Polls.
+	ReportsPolls bool
+	Accounts     []Account
 }
 
 // reportEntry is an element of a stored report. Older bridges decode a report as a list of accounts, so the replica's
@@ -22,12 +24,14 @@ type reportEntry struct {
 
 	Host          string   `json:"host,omitempty"`
 	PropertyNames []string `json:"propertyNames,omitempty"`
+	ReportsPolls  bool     `json:"reportsPolls,omitempty"`
 }
 
 func (r Report) encode() (string, error) {
 	var entries []reportEntry
 	if r.hasOwners() {
-		entries = append(entries, reportEntry{Host: r.Host, PropertyNames: r.PropertyNames})
+		header := reportEntry{Host: r.Host, PropertyNames: r.PropertyNames, ReportsPolls: r.ReportsPolls}
+		entries = append(entries, header)
 	}
 	for _, a := range r.Accounts {
 		entries = append(entries, reportEntry{Account: a})
@@ -49,6 +53,7 @@ func decodeReport(text string) (Report, error) {
 		}
 		report.Host = entry.Host
 		report.PropertyNames = entry.PropertyNames
+		report.ReportsPolls = entry.ReportsPolls
 	}
 	return report, nil
 }

@@ -2294,6 +2294,9 @@ type RemoveAccountResponse struct {
 	// "confirmed" if Clouddriver uses a built-in account now, "unconfirmed" if its plugin is too old to confirm that, or
 	// "none" if no built-in account is known to take the name. Empty from older bridges.
 	BuiltInReturn string `protobuf:"bytes,2,opt,name=built_in_return,json=builtInReturn,proto3" json:"built_in_return,omitempty"`
+	// Clouddriver's first poll of the built-in account: "succeeded", "failed", "disabled" if no running Clouddriver
+	// caches the account, or "unknown". Empty if no built-in account takes the name, and from older bridges.
+	FirstPoll     string `protobuf:"bytes,3,opt,name=first_poll,json=firstPoll,proto3" json:"first_poll,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2338,6 +2341,13 @@ func (x *RemoveAccountResponse) GetRowsDeleted() uint64 {
 func (x *RemoveAccountResponse) GetBuiltInReturn() string {
 	if x != nil {
 		return x.BuiltInReturn
+	}
+	return ""
+}
+
+func (x *RemoveAccountResponse) GetFirstPoll() string {
+	if x != nil {
+		return x.FirstPoll
 	}
 	return ""
 }
@@ -2640,6 +2650,8 @@ type ReleaseAccountResponse struct {
 	RowsDeleted uint64                 `protobuf:"varint,1,opt,name=rows_deleted,json=rowsDeleted,proto3" json:"rows_deleted,omitempty"`
 	// See RemoveAccountResponse.
 	BuiltInReturn string `protobuf:"bytes,2,opt,name=built_in_return,json=builtInReturn,proto3" json:"built_in_return,omitempty"`
+	// See RemoveAccountResponse.
+	FirstPoll     string `protobuf:"bytes,3,opt,name=first_poll,json=firstPoll,proto3" json:"first_poll,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2684,6 +2696,13 @@ func (x *ReleaseAccountResponse) GetRowsDeleted() uint64 {
 func (x *ReleaseAccountResponse) GetBuiltInReturn() string {
 	if x != nil {
 		return x.BuiltInReturn
+	}
+	return ""
+}
+
+func (x *ReleaseAccountResponse) GetFirstPoll() string {
+	if x != nil {
+		return x.FirstPoll
 	}
 	return ""
 }
@@ -5858,6 +5877,8 @@ type DynamicResult struct {
 	Account *DynamicAccount `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
 	// See RemoveAccountResponse. Set only after a deactivation or deletion has completed.
 	BuiltInReturn string `protobuf:"bytes,5,opt,name=built_in_return,json=builtInReturn,proto3" json:"built_in_return,omitempty"`
+	// See RemoveAccountResponse. Set together with built_in_return.
+	FirstPoll     string `protobuf:"bytes,6,opt,name=first_poll,json=firstPoll,proto3" json:"first_poll,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5923,6 +5944,13 @@ func (x *DynamicResult) GetAccount() *DynamicAccount {
 func (x *DynamicResult) GetBuiltInReturn() string {
 	if x != nil {
 		return x.BuiltInReturn
+	}
+	return ""
+}
+
+func (x *DynamicResult) GetFirstPoll() string {
+	if x != nil {
+		return x.FirstPoll
 	}
 	return ""
 }
@@ -14086,10 +14114,12 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x1c\n" +
 	"\x1aAcknowledgeAccountResponse\"*\n" +
 	"\x14RemoveAccountRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"b\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x81\x01\n" +
 	"\x15RemoveAccountResponse\x12!\n" +
 	"\frows_deleted\x18\x01 \x01(\x04R\vrowsDeleted\x12&\n" +
-	"\x0fbuilt_in_return\x18\x02 \x01(\tR\rbuiltInReturn\"4\n" +
+	"\x0fbuilt_in_return\x18\x02 \x01(\tR\rbuiltInReturn\x12\x1d\n" +
+	"\n" +
+	"first_poll\x18\x03 \x01(\tR\tfirstPoll\"4\n" +
 	"\x1cPreviewAccountRemovalRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"[\n" +
 	"\x1dPreviewAccountRemovalResponse\x12:\n" +
@@ -14107,10 +14137,12 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x03fix\x18\x04 \x01(\tR\x03fix\"E\n" +
 	"\x15ReleaseAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aapprove\x18\x02 \x03(\tR\aapprove\"c\n" +
+	"\aapprove\x18\x02 \x03(\tR\aapprove\"\x82\x01\n" +
 	"\x16ReleaseAccountResponse\x12!\n" +
 	"\frows_deleted\x18\x01 \x01(\x04R\vrowsDeleted\x12&\n" +
-	"\x0fbuilt_in_return\x18\x02 \x01(\tR\rbuiltInReturn\"*\n" +
+	"\x0fbuilt_in_return\x18\x02 \x01(\tR\rbuiltInReturn\x12\x1d\n" +
+	"\n" +
+	"first_poll\x18\x03 \x01(\tR\tfirstPoll\"*\n" +
 	"\x14ResumeAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +
 	"\x15ResumeAccountResponse\"G\n" +
@@ -14378,13 +14410,15 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x17\n" +
 	"\await_ms\x18\x05 \x01(\rR\x06waitMs\"X\n" +
 	"\x1aPutDynamicAccountsResponse\x12:\n" +
-	"\aresults\x18\x01 \x03(\v2 .fairlead.admin.v1.DynamicResultR\aresults\"\xb4\x01\n" +
+	"\aresults\x18\x01 \x03(\v2 .fairlead.admin.v1.DynamicResultR\aresults\"\xd3\x01\n" +
 	"\rDynamicResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12;\n" +
 	"\aaccount\x18\x04 \x01(\v2!.fairlead.admin.v1.DynamicAccountR\aaccount\x12&\n" +
-	"\x0fbuilt_in_return\x18\x05 \x01(\tR\rbuiltInReturn\"\xac\x01\n" +
+	"\x0fbuilt_in_return\x18\x05 \x01(\tR\rbuiltInReturn\x12\x1d\n" +
+	"\n" +
+	"first_poll\x18\x06 \x01(\tR\tfirstPoll\"\xac\x01\n" +
 	"\x1cChangeDynamicAccountsRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x16\n" +
 	"\x06change\x18\x02 \x01(\tR\x06change\x12\x12\n" +

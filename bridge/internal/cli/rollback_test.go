@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+const (
+	applyMigration     = "/fairlead.admin.v1.AdminService/ApplyMigration"
+	allBuiltInAccounts = `{"scope": {"accounts": ["*"], "clouddriver": true}}`
+)
+
+// newMovedFixture starts a bridge on which "adopt" has moved the account prod to an agent.
+func newMovedFixture(t *testing.T) (*armoryFixture, *fakeplugin.Plugin) {
+	f, plugin := newHandoverFixture(t)
+	f.ConnectWaitingAgent("own", matchingProd())
+	f.awaitOutput("adopt", "prod ready")
+	f.Post(applyMigration, allBuiltInAccounts)
+	f.WaitFor("the agent has the account", f.isServedByAgent)
+	return f, plugin
+}
+
+func TestRollback_NamesFreeze(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"adopt --rollback --yes", "account release prod --yes"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			f, _ := newMovedFixture(t)
+			f.expectOutput(0, "freeze pro* --for 1h --reason audit")
+
+			f.expectOutput(cmdutil.ExitFailed, command, `froze "pro*"`, "(audit)", "--approve freeze")
+			if !f.isServedByAgent() {
+				t.Fatal("the frozen account has returned")
+			}
+			f.expectOutput(0, command+" --approve freeze")
+			f.expectOutput(0, "audit list", "approved freeze")
+		})
+	}
+}
+
+func TestRollback_WarnsAboutFailedPoll(t *testing.T) {
+	t.Parallel()
+	commands := []string{"adopt --rollback --yes", "account release prod --yes", "account remove prod --yes"}
+	for _, command := range commands {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			f, plugin := newMovedFixture(t)
+			plugin.SetPollResult(clouddriverv1.Polls_RESULT_FAILED)
+			f.expectOutput(0, command, "first poll failed")
+		})
+	}
+}
+
+func TestDeactivate_SucceedsAfterFirstPoll(t *testing.T) {
+	t.Parallel()
+	f := newArmoryFixture(t)
+	plugin := startAdoptedFleet(f, 1)
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_UNSPECIFIED)
+
+	f.awaitOutput("account deactivate own-0 --wait 1s", "has not polled it yet")
+	f.expectOutput(cmdutil.ExitFailed, "account deactivate own-0 --wait 1s")
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
+	f.expectOutput(0, "account deactivate own-0", "Clouddriver has polled the account.")
+}
+
+// startAdoptedFleet adopts count built-in accounts as dynamic accounts.
+func startAdoptedFleet(f *armoryFixture, count int) *fakeplugin.Plugin {
+	var accounts []map[string]any
+	for n := range count {
+		accounts = append(accounts, map[string]any{"name": fmt.Sprint("own-", n), "kubeconfigContents": testKubeconfig})
+	}
+	plugin := f.RunFakePlugin(fakeplugin.Options{Configured: accounts})
+	f.connectAgent("eu")
+	f.awaitOutput("adopt", fmt.Sprintf("%d ready", count))
+	f.Post(applyMigration, allBuiltInAccounts)
+	f.WaitFor("the agent has all accounts", func() bool { return len(f.ListAsFakePlugin().GetAccounts()) == count })
+	return plugin
+}
+
+func TestRollback_SwitchesNextBatchBeforeFirstPolls(t *testing.T) {
+	t.Parallel()
+	f := newArmoryFixture(t)
+	plugin := startAdoptedFleet(f, 16)
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_UNSPECIFIED)
+
+	result := make(chan string, 1)
+	go func() {
+		out, _ := f.run("adopt --rollback --yes")
+		result <- out
+	}()
+	f.WaitFor("every batch has switched", func() bool { return !f.isServedByAgent() })
+	if len(result) > 0 {
+		t.Fatalf("the rollback ended before the first polls: %s", <-result)
+	}
+
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
+	if out := <-result; !strings.Contains(out, "16 of 16 accounts rolled back") {
+		t.Errorf("got %s", out)
+	}
+}
