@@ -13,10 +13,14 @@ var identifierPattern = regexp.MustCompile(`^(uid:[\w.-]{1,64}|ca:[0-9a-f]{64}|h
 // IsValid reports whether id has the format of one identifier.
 func IsValid(id string) bool { return identifierPattern.MatchString(id) }
 
-// ApprovalCommand returns the command that allows an account to use a cluster, which must have an identifier.
+// ApprovalCommand returns the command that allows an account to use a cluster. It has a placeholder if the cluster is
+// unknown.
 func ApprovalCommand(account string, cluster []string) string {
-	return fmt.Sprintf("fairlead account allow-replacement %s --cluster %s", shell.Quote(account),
-		shell.Quote(cmp.Or(UID(cluster), cluster[0])))
+	id := "ID"
+	if len(cluster) > 0 {
+		id = cmp.Or(UID(cluster), cluster[0])
+	}
+	return fmt.Sprintf("fairlead account allow-replacement %s --cluster %s", shell.Quote(account), shell.Quote(id))
 }
 
 // DescribeConflict returns why an account cannot use another cluster than the bound one, and how to proceed.

@@ -158,6 +158,11 @@ func (d *decider) minAgentWait() time.Duration {
 // it has no countdown and survives a routine reconnect.
 func (d *decider) describeConflict() string {
 	name, stored, declared := d.declaration.Name, d.name.Account, d.declaration.Account
+	isSameCluster := clusterid.IsSame(stored.Declaration.GetCluster(), declared.GetCluster())
+	if d.declaresDynamic() && isSameCluster {
+		return fmt.Sprintf(`name: account %q belongs to the configuration of agent %s, so it cannot be dynamic`, name,
+			stored.DeclaringAgent)
+	}
 	if !d.needsAgentKey() {
 		return fmt.Sprintf("name: %s. The existing cluster was declared by agent %s",
 			clusterid.DescribeConflict(name, stored.Declaration.GetCluster(), declared.GetCluster()),
@@ -171,7 +176,7 @@ func (d *decider) describeConflict() string {
 	owner := fmt.Sprintf("name: account %q belongs to agent %s", name, stored.DeclaringAgent)
 	conditions := fmt.Sprintf("the account has been disconnected for %s (accounts.policies[].replaceAfter) and this "+
 		"agent has waited for %s", d.name.Policy.ReplaceAfter, d.minAgentWait())
-	if clusterid.IsSame(stored.Declaration.GetCluster(), declared.GetCluster()) {
+	if isSameCluster {
 		return fmt.Sprintf("%s. This agent is in the same cluster, but has a different key. It takes over after the "+
 			"other agent has stopped, %s", owner, conditions)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -117,5 +118,14 @@ func TestDecide_KeepsInheritedSettingsWithoutTheBuiltInAccount(t *testing.T) {
 	restored := Decide(Name{Lookup: &Lookup{}}, fromAgent(remembering), fleet)
 	if restored.Outcome != Accepted || !proto.Equal(restored.Account.Declaration, got) {
 		t.Errorf("after a restore: got %+v", restored)
+	}
+}
+
+func TestDecide_ExplainsConflictWithoutCluster(t *testing.T) {
+	name := Name{Policy: Policy{ReplaceAfter: time.Hour}, Account: &Account{DeclaringAgent: "owner",
+		Declaration: &linkv1.Account{Name: "prod"}, Agent: AgentBinding{Key: "key"}}}
+	got := Decide(name, fromAgent(&linkv1.Account{Name: "prod", Dynamic: 1}), Identity{Subject: "hub"})
+	if got.Outcome != Rejected || !strings.Contains(got.Reason, "configuration of agent owner") {
+		t.Errorf("got %+v", got)
 	}
 }
