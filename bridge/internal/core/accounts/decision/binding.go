@@ -158,7 +158,7 @@ func (d *decider) minAgentWait() time.Duration {
 // it has no countdown and survives a routine reconnect.
 func (d *decider) describeConflict() string {
 	name, stored, declared := d.declaration.Name, d.name.Account, d.declaration.Account
-	isSameCluster := clusterid.IsSame(stored.Declaration.GetCluster(), declared.GetCluster())
+	isSameCluster := clusterid.IsSame(d.stored().GetCluster(), declared.GetCluster())
 	if d.declaresDynamic() && isSameCluster {
 		return fmt.Sprintf(`name: account %q belongs to the configuration of agent %s, so it cannot be dynamic`, name,
 			stored.DeclaringAgent)
@@ -168,7 +168,7 @@ func (d *decider) describeConflict() string {
 			clusterid.DescribeConflict(name, stored.Declaration.GetCluster(), declared.GetCluster()),
 			stored.DeclaringAgent)
 	}
-	if d.competesWithDefinition() || isDynamic(stored.Declaration) {
+	if d.competesWithDefinition() || isDynamic(d.stored()) {
 		return fmt.Sprintf(`name: %q is the name of a dynamic account. Rename this agent's account, or run `+
 			`"fairlead account remove %s --yes" to delete the dynamic account`, name, shell.Quote(name))
 	}
