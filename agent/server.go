@@ -30,7 +30,7 @@ func newServer(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
-	rejected := func() map[string]string { return s.State().RejectedAccounts }
+	rejected := func() map[string]session.Rejection { return s.State().RejectedAccounts }
 	registry.MustRegister(r.Collectors(rejected)...)
 	registry.MustRegister(s.Collectors()...)
 	registry.MustRegister(

@@ -224,6 +224,8 @@ type Note struct {
 	// IsLoss is true if a difference shows that another program deleted rows. It is set like IsUnexpected, or
 	// with NoteAgreed if only the resync could show the loss.
 	IsLoss bool
+	// IsWaiting is true if a NoteRefused is for an account that only waits for its handover.
+	IsWaiting bool
 }
 
 // NoteKind is the type of event that a Note reports. Both Agent and Bridge emit each kind, unless stated otherwise.

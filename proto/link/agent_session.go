@@ -191,7 +191,7 @@ func (a *Agent) receiveAccountDecision(v *linkv1.AccountVerdict) {
 	}
 	// The account will not be attached in this session, so keep the records up to date without filling the outbox.
 	acc.markStandby(a)
-	a.emit(Note{What: NoteRefused, Account: acc.name, Reason: v.GetReason()})
+	a.emit(Note{What: NoteRefused, Account: acc.name, Reason: v.GetReason(), IsWaiting: v.GetWaiting()})
 }
 
 func (a *Agent) receiveDrain(d *linkv1.Drain) {

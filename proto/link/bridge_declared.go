@@ -170,7 +170,7 @@ func (b *Bridge) applyAccountDecision(v *linkv1.AccountVerdict) {
 			b.emit(Note{What: NoteWithdrawn, Account: acc.name})
 		}
 		acc.accepted = false
-		b.emit(Note{What: NoteRefused, Account: acc.name, Reason: v.GetReason()})
+		b.emit(Note{What: NoteRefused, Account: acc.name, Reason: v.GetReason(), IsWaiting: v.GetWaiting()})
 		return
 	}
 	acc.accepted = true

@@ -122,8 +122,8 @@ func (s *stubAgents) Add(request stubrpc.Agent, _ *stubrpc.None) error {
 		}
 
 		state := a.session.State()
-		if reason, isRejected := state.RejectedAccounts[request.Account]; isRejected {
-			return fmt.Errorf("the bridge rejected account %s: %s", request.Account, reason)
+		if rejection, isRejected := state.RejectedAccounts[request.Account]; isRejected {
+			return fmt.Errorf("the bridge rejected account %s: %s", request.Account, rejection.Reason)
 		}
 		hasFailed := !state.Connected && state.Problem != initialProblem
 		if hasFailed {

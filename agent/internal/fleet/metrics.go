@@ -2,11 +2,13 @@ package fleet
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/agent/internal/session"
 )
 
 // Collectors returns the metrics of the configuration, the accounts and their clusters. The rejected function returns
 // the bridge's reason for each account that it has rejected.
-func (r *Reloader) Collectors(rejected func() map[string]string) []prometheus.Collector {
+func (r *Reloader) Collectors(rejected func() map[string]session.Rejection) []prometheus.Collector {
 	f := r.fleet
 	list := r.configCollectors(func() []accountStatus { return withBridgeRejections(f.statuses(), rejected()) })
 	list = append(list, f.sharedClusterState.Collectors()...)
@@ -35,8 +37,8 @@ func (r *Reloader) configCollectors(statuses func() []accountStatus) []prometheu
 	}
 	for _, state := range []string{"served", "waiting", "troubled", "refused"} {
 		list = append(list, gauge("fairlead_agent_accounts",
-			"Configured accounts, by state: served, waiting (for credentials), troubled (served, "+
-				"but with a configuration or credentials problem), or refused (rejected by the agent or the bridge).",
+			"Configured accounts, by state: served, waiting (for credentials or a handover), troubled "+
+				"(served, but with a configuration or credentials problem), or refused (rejected by the agent or the bridge).",
 			prometheus.Labels{"state": state}, func() float64 { return float64(countByState(statuses())[state]) }))
 	}
 	return list

@@ -4,11 +4,12 @@ import (
 	"cmp"
 
 	"github.com/fairlead/fairlead/agent/internal/server"
+	"github.com/fairlead/fairlead/agent/internal/session"
 )
 
 // AccountStatuses returns all accounts for the status pages. The rejected map holds the bridge's reason for each
 // account that it has rejected.
-func (f *Fleet) AccountStatuses(rejected map[string]string) []server.AccountStatus {
+func (f *Fleet) AccountStatuses(rejected map[string]session.Rejection) []server.AccountStatus {
 	return toServerAccounts(withBridgeRejections(f.statuses(), rejected))
 }
 

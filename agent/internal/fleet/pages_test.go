@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/agent/internal/session"
 )
 
 func TestAccountStatuses_ShowDynamicAndRejected(t *testing.T) {
@@ -19,7 +20,8 @@ func TestAccountStatuses_ShowDynamicAndRejected(t *testing.T) {
 	p.fleet.mu.Unlock()
 	p.fleet.applyConfig(t.Context(), p.loadConfig())
 
-	all := withBridgeRejections(p.fleet.statuses(), map[string]string{"own": "its token is for others"})
+	all := withBridgeRejections(p.fleet.statuses(),
+		map[string]session.Rejection{"own": {Reason: "its token is for others"}})
 	list := toServerAccounts(all)
 	if len(list) != 2 || list[0].Config.Name != "given" || !list[0].Config.Dynamic || list[1].Config.Dynamic {
 		t.Errorf("%+v", list)
@@ -29,5 +31,10 @@ func TestAccountStatuses_ShowDynamicAndRejected(t *testing.T) {
 	}
 	if counts := countByState(all); counts["served"] != 1 || counts["refused"] != 1 {
 		t.Error(counts)
+	}
+
+	all = withBridgeRejections(p.fleet.statuses(), map[string]session.Rejection{"own": {IsWaiting: true}})
+	if counts := countByState(all); counts["waiting"] != 1 || counts["refused"] != 0 {
+		t.Errorf("with a waiting account: %v", counts)
 	}
 }

@@ -18,6 +18,8 @@ type accountStatus struct {
 	awaitingCredentials bool
 	// rejectedByBridge is set if the bridge does not allow this agent to serve the account.
 	rejectedByBridge bool
+	// awaitingHandover is set while a built-in account serves the name.
+	awaitingHandover bool
 	// problem describes any error in the configuration or the credentials.
 	problem string
 }
@@ -74,6 +76,8 @@ func (s accountStatus) stateLabel() string {
 	switch {
 	case s.rejectedByBridge:
 		return "refused"
+	case s.awaitingHandover:
+		return "waiting"
 	case s.sessionAccount != nil && (s.problem != "" || s.sessionAccount.Cluster.Status().CredentialsRejected):
 		return "troubled"
 	case s.sessionAccount != nil:
@@ -86,12 +90,19 @@ func (s accountStatus) stateLabel() string {
 }
 
 // withBridgeRejections adds the bridge's rejection reasons to the statuses.
-func withBridgeRejections(all []accountStatus, rejected map[string]string) []accountStatus {
+func withBridgeRejections(all []accountStatus, rejected map[string]session.Rejection) []accountStatus {
 	for i := range all {
-		if reason := rejected[all[i].name]; reason != "" {
-			all[i].rejectedByBridge = true
-			all[i].problem = strings.TrimPrefix(all[i].problem+"; the bridge rejected the account: "+reason, "; ")
+		rejection, found := rejected[all[i].name]
+		if !found {
+			continue
 		}
+		all[i].awaitingHandover = rejection.IsWaiting
+		all[i].rejectedByBridge = !rejection.IsWaiting
+		text := rejection.Reason
+		if all[i].rejectedByBridge {
+			text = "the bridge rejected the account: " + text
+		}
+		all[i].problem = strings.TrimPrefix(all[i].problem+"; "+text, "; ")
 	}
 	return all
 }

@@ -28,7 +28,8 @@ func TestSession_ServesAccountsWithinDeclarationLimit(t *testing.T) {
 	must.Eventually(t, waitTimeout, "the remaining accounts are rejected", func() bool {
 		return len(a.State().RejectedAccounts) == 10_000-len(declared)
 	})
-	for name, reason := range a.State().RejectedAccounts {
+	for name, rejection := range a.State().RejectedAccounts {
+		reason := rejection.Reason
 		if declared[name] || !strings.Contains(reason, "move some accounts to another agent") {
 			t.Fatalf("%s: %s", name, reason)
 		}

@@ -131,11 +131,15 @@ func (s *Session) handleEvent(n link.Note) {
 	case link.NoteRefused:
 		s.startupGate.recordVerdict(&linkv1.AccountVerdict{Account: n.Account, Reason: n.Reason})
 		s.mu.Lock()
-		s.state.RejectedAccounts[n.Account] = n.Reason
+		s.state.RejectedAccounts[n.Account] = Rejection{Reason: n.Reason, IsWaiting: n.IsWaiting}
 		if a := s.accounts[n.Account]; a != nil {
 			a.hasSettings = false
 		}
 		s.mu.Unlock()
+		if n.IsWaiting {
+			log.Info("account is waiting for its handover", "reason", n.Reason)
+			return
+		}
 		log.Error("bridge rejected the account", "reason", n.Reason)
 	case link.NoteAttached, link.NoteContinued:
 		log.Info("attached", "epoch", n.Epoch, "continues", n.What == link.NoteContinued)

@@ -149,13 +149,20 @@ type Session struct {
 	state             State
 }
 
+// Rejection is the reason why the bridge has not accepted an account.
+type Rejection struct {
+	Reason string
+	// IsWaiting is true if the account only waits for its handover, which is no problem.
+	IsWaiting bool
+}
+
 // State is the session status that the health endpoint reports.
 type State struct {
 	Connected bool
 	// Problem is the reason why the agent is not connected.
 	Problem string
-	// RejectedAccounts maps each account that the bridge has rejected to the bridge's reason.
-	RejectedAccounts map[string]string
+	// RejectedAccounts maps each account that the bridge has not accepted to the bridge's reason.
+	RejectedAccounts map[string]Rejection
 }
 
 // RunningOperation describes an operation in progress.
@@ -212,7 +219,7 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 		wakeOperationWriter: make(chan struct{}, 1),
 		wakeActionLoop:      make(chan struct{}, 1),
 		state: State{
-			RejectedAccounts: map[string]string{},
+			RejectedAccounts: map[string]Rejection{},
 			Problem:          "not connected yet",
 		},
 	}
@@ -227,7 +234,7 @@ func (s *Session) State() State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	state := s.state
-	state.RejectedAccounts = map[string]string{}
+	state.RejectedAccounts = map[string]Rejection{}
 	maps.Copy(state.RejectedAccounts, s.state.RejectedAccounts)
 	return state
 }

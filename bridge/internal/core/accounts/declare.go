@@ -145,8 +145,8 @@ func (r *Registry) decideAndStore(ctx context.Context, req request) (Verdict, er
 			return Verdict{}, err
 		}
 	}
-	verdict := Verdict{AccountVerdict: &linkv1.AccountVerdict{Account: name, Reason: reason}, request: req,
-		IsWaiting: decided.Outcome == decision.Waiting, Blockers: decided.Blockers}
+	message := &linkv1.AccountVerdict{Account: name, Reason: reason, Waiting: decided.Outcome == decision.Waiting}
+	verdict := Verdict{AccountVerdict: message, Blockers: decided.Blockers, request: req}
 	if reason != "" {
 		basis.verdict = decided
 		basis.lookup = s.name.Lookup

@@ -86,7 +86,7 @@ func (h *history) checkNotAccepted(a *agentState, before, after *linkv1.Account)
 		h.t.Errorf("a declaration that was not accepted changed the account to {%v}", after)
 	}
 	name := a.declared.GetName()
-	if a.verdict.IsWaiting && !h.hasReplaceableBuiltIn(name) && !h.registry.IsReturned(name) {
+	if a.verdict.GetWaiting() && !h.hasReplaceableBuiltIn(name) && !h.registry.IsReturned(name) {
 		h.t.Error("the agent waits, but there is no built-in account to move")
 	}
 }

@@ -19,8 +19,6 @@ const lookupTTL = 5 * time.Minute
 type Verdict struct {
 	*linkv1.AccountVerdict
 
-	// IsWaiting is true if the account is not accepted only because a built-in account has yet to be handed over.
-	IsWaiting bool
 	// Blockers lists the subjects of the known differences that keep the agent waiting.
 	Blockers []string
 
@@ -112,7 +110,7 @@ func (r *Registry) isLookupOutdated(v Verdict) bool {
 		return true
 	}
 	current := r.currentLookupVersion(v.request)
-	if v.IsWaiting {
+	if v.GetWaiting() {
 		current.removals = v.rejection.version.removals // No other account keeps this one waiting.
 	}
 	return current != v.rejection.version

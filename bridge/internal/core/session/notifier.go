@@ -34,7 +34,7 @@ func (nt *notifier) handleEvent(n link.Note) {
 		cfg.Directory.AddSessionAccount(sess.id, n.Account)
 		sess.log.Info("account accepted", "account", n.Account)
 	case link.NoteRefused:
-		if sess.lastVerdict(n.Account).IsWaiting {
+		if n.IsWaiting {
 			sess.log.Info("agent is waiting for the handover of an account", "account", n.Account, "reason", n.Reason)
 			return
 		}
@@ -121,8 +121,8 @@ func (sess *session) publishRejectedAccounts(verdicts []accounts.Verdict) {
 	var list []rejected.Account
 	for _, v := range verdicts {
 		if !v.GetAccepted() {
-			list = append(list, rejected.Account{Name: v.GetAccount(), Reason: v.GetReason(), IsWaiting: v.IsWaiting,
-				Blockers: v.Blockers})
+			list = append(list, rejected.Account{Name: v.GetAccount(), Reason: v.GetReason(),
+				IsWaiting: v.GetWaiting(), Blockers: v.Blockers})
 		}
 	}
 	if r := sess.service.cfg.RejectionTracker; r != nil && sess.ctx.Err() == nil {

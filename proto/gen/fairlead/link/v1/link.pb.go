@@ -3132,7 +3132,9 @@ type AccountVerdict struct {
 	Settings *AccountSettings `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The values of an accepted account's Account.unset_settings. The agent applies them before it runs an operation or
 	// a watch. If this field is unset, the agent keeps the values that it has.
-	Inherited     *Account `protobuf:"bytes,7,opt,name=inherited,proto3" json:"inherited,omitempty"`
+	Inherited *Account `protobuf:"bytes,7,opt,name=inherited,proto3" json:"inherited,omitempty"`
+	// The account is not accepted only because a user has yet to hand it over from the built-in provider.
+	Waiting       bool `protobuf:"varint,8,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3214,6 +3216,13 @@ func (x *AccountVerdict) GetInherited() *Account {
 		return x.Inherited
 	}
 	return nil
+}
+
+func (x *AccountVerdict) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
 }
 
 // AccountSettings are account defaults from the bridge configuration. An empty string or 0 selects the agent's own
@@ -8512,7 +8521,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x13maximum_frame_bytes\x18\r \x01(\rR\x11maximumFrameBytes\x12%\n" +
 	"\x0eoverseen_types\x18\x0e \x03(\tR\roverseenTypes\x126\n" +
 	"\x17accepts_problem_reports\x18\x0f \x01(\bR\x15acceptsProblemReports\x12*\n" +
-	"\x11audit_interval_ms\x18\x10 \x01(\rR\x0fauditIntervalMs\"\xa5\x02\n" +
+	"\x11audit_interval_ms\x18\x10 \x01(\rR\x0fauditIntervalMs\"\xbf\x02\n" +
 	"\x0eAccountVerdict\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\bR\baccepted\x12\x16\n" +
@@ -8520,7 +8529,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\aremoved\x18\x04 \x01(\bR\aremoved\x123\n" +
 	"\x05cache\x18\x05 \x01(\v2\x1d.fairlead.link.v1.CachePolicyR\x05cache\x12=\n" +
 	"\bsettings\x18\x06 \x01(\v2!.fairlead.link.v1.AccountSettingsR\bsettings\x127\n" +
-	"\tinherited\x18\a \x01(\v2\x19.fairlead.link.v1.AccountR\tinherited\"\xc3\x02\n" +
+	"\tinherited\x18\a \x01(\v2\x19.fairlead.link.v1.AccountR\tinherited\x12\x18\n" +
+	"\awaiting\x18\b \x01(\bR\awaiting\"\xc3\x02\n" +
 	"\x0fAccountSettings\x12\x1b\n" +
 	"\tlog_level\x18\x01 \x01(\tR\blogLevel\x12!\n" +
 	"\frequest_rate\x18\x02 \x01(\rR\vrequestRate\x12#\n" +
