@@ -27,7 +27,7 @@ func releaseCommand(o *cmdutil.Options) *cobra.Command {
 		Long: `Return an account to Clouddriver's built-in Kubernetes provider. Nothing in the cluster changes.
 
 If Clouddriver has its own account with the same name, views and deploys keep working. The command
-waits until Clouddriver has confirmed the switch and the agent has finished its tasks. Without such
+waits until the agent has finished its tasks and Clouddriver has polled the account. Without such
 an account, the account and its cached resources are removed from Spinnaker.
 
 Unlike "fairlead account remove", this command also prevents agents from adding the account again.

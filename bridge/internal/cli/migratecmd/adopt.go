@@ -19,8 +19,9 @@ import (
 )
 
 const adoptHelp = `Migrate accounts from Clouddriver's built-in Kubernetes provider to agents, in waves, while
-pipelines keep running. An account moves to the agent that "fairlead agent join" installed for it.
-Without such an agent, the account moves with its kubeconfig to an agent that can reach its cluster.
+pipelines keep running. An account moves to the agent that waits for it, whether you installed that
+agent with "fairlead agent join" or from shared Helm values. Without a waiting agent, the account
+moves with its kubeconfig to an agent that can reach its cluster.
 
 By default, the command only shows the plan. It compares each account with its agent: the cluster,
 the settings, the access, and a dry run of the resources that Spinnaker has deployed. A difference,
@@ -28,7 +29,8 @@ or anything that could not be checked, blocks the account until you fix or --app
 
 Clouddriver's configuration and stored accounts are not modified. While an agent serves an account,
 the account's definition in Clouddriver is inactive. If the account moved with its kubeconfig,
-changes to that definition are still synced to the agent. A rollback reactivates the definition.
+changes to that definition are still synced to the agent. A rollback reactivates the definition,
+and ends when Clouddriver has polled the account. A freeze blocks it unless you --approve freeze.
 
 The migration stops if an account does not become usable in time, is not fully cached, or has a
 failed operation. To resume after a failure or Ctrl-C, run the same command again. The command then

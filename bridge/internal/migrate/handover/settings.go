@@ -31,7 +31,9 @@ func (c *Comparison) addSetting(owner Owner, change inherit.Change, declared *li
 }
 
 func settingFix(change inherit.Change, declared *linkv1.Account) string {
-	if keys := overridingKeys(change, declared); len(keys) > 0 {
+	// With Roles, the chart sets namespaces even if the user does not, so removing them would not help.
+	mayComeFromChart := change.Setting == "namespaces" && change.From != "" && change.To != ""
+	if keys := overridingKeys(change, declared); len(keys) > 0 && !mayComeFromChart {
 		return fmt.Sprintf("remove %s from the agent's account to inherit the value", strings.Join(keys, " or "))
 	}
 	if change.From == "" {
