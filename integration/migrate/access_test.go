@@ -43,11 +43,11 @@ func limitedAccounts() []limitedAccount {
 	return []limitedAccount{
 		{name: "team", allowed: "deploy Cactus in shop", denied: "read Secret in billing", warning: `"gone"`,
 			settings: object{"namespaces": []string{"shop", "gone"}, "customResources": cacti,
-				"kinds": []string{"deployment", "pod"}}},
+				"kinds": []string{"deployment", "pod"}}, approve: ",namespaces"},
 		{name: "editor", allowed: "run Job in shop", denied: "deploy Cactus in shop",
 			settings: object{"namespaces": []string{"shop"}}},
 		{name: "reader", allowed: "read ConfigMap in billing", denied: "read Secret in shop", settings: object{}},
-		{name: "unlisted", allowed: "deploy ConfigMap in default", denied: "run Job in shop", settings: object{},
+		{name: "unlisted", allowed: "patch ConfigMap in default", denied: "run Job in shop", settings: object{},
 			warning: "lists no namespaces", approve: ",namespaces"},
 	}
 }
@@ -80,12 +80,12 @@ func newAccessFixture(t *testing.T, version string) *accessFixture {
 	configure := func(config object) {
 		kubernetes := config["kubernetes"].(object)
 		stock := kubernetes["accounts"].([]any)[0].(object)
-		var accounts []any
+		stock["cacheThreads"] = 0
+		accounts := []any{stock}
 		for _, a := range limitedAccounts() {
 			account := maps.Clone(stock)
 			maps.Copy(account, a.settings)
 			account["name"] = a.name
-			account["cacheThreads"] = 0
 			account["kubeconfigFile"] = filepath.Join(t.TempDir(), "kubeconfig")
 			accounts = append(accounts, account)
 			// The file is replaced when the cluster has the account's user.
@@ -272,7 +272,9 @@ func (f *accessFixture) tryRequests(ctx context.Context, account string) map[str
 		f.kubectl("", "create", "configmap", name+"-old", "--namespace="+location)
 		old := object{"account": account, "location": location, "manifestName": "configMap " + name + "-old"}
 		patch := maps.Clone(old)
-		patch["patchBody"] = []any{object{"data": object{"a": "b"}}}
+		patch["patchBody"] = object{"data": object{"a": "b"}}
+		patch["requiredArtifacts"] = []any{}
+		patch["allArtifacts"] = []any{}
 		patch["options"] = object{"mergeStrategy": "merge"}
 
 		in := " in " + location

@@ -100,8 +100,8 @@ func (p *Plan) inheritRBAC() {
 	}
 	for _, namespace := range p.inherited.Namespaces {
 		if !slices.Contains(p.Values.RBAC.Namespaces, namespace) {
-			p.warn("the agent gets no Role in namespace %q, which does not exist or which account %q cannot access",
-				namespace, p.Account)
+			p.warn("the agent omits namespace %q, which does not exist or which account %q cannot access; "+
+				"remove it from the built-in account, or approve the difference in namespaces", namespace, p.Account)
 		}
 	}
 }
@@ -118,14 +118,17 @@ func (p *Plan) DescribeRBAC() string {
 	return fmt.Sprintf("%s (level %s)", roles, p.RBACLevel)
 }
 
-// namespaces returns the account's namespaces, or nil for all. The Roles that match an account's access can add its
-// default namespace, and omit a missing one. They do not change the account's own list.
+// namespaces returns the account's namespaces, or nil for all. An account lists only namespaces with a Role, because
+// its agent cannot cache any other. A Role that was derived for the default namespace does not extend the list.
 func (p *Plan) namespaces() []string {
 	roles := p.Values.RBAC.Namespaces
-	matchesAccess := slices.Equal(slices.Sorted(slices.Values(roles)), p.inherited.rbac.Namespaces)
-	keepsList := matchesAccess && len(p.inherited.Namespaces) > 0
-	if len(roles) == 0 || keepsList {
+	if len(roles) == 0 {
 		return p.inherited.Namespaces
+	}
+	isDerived := slices.Equal(slices.Sorted(slices.Values(roles)), p.inherited.rbac.Namespaces)
+	isUnlisted := func(namespace string) bool { return !slices.Contains(p.inherited.Namespaces, namespace) }
+	if listed := slices.DeleteFunc(slices.Clone(roles), isUnlisted); isDerived && len(listed) > 0 {
+		return listed
 	}
 	return roles
 }

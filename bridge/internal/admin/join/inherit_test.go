@@ -14,15 +14,16 @@ func TestEnroll_InheritsRBACUnlessSpecified(t *testing.T) {
   extraRules: [{apiGroups: [apps], resources: [deployments], verbs: [get]}]}`
 		roles       = "Roles in default, shop (level none, and 1 extra rule)"
 		clusterRole = "a ClusterRole (level deploy)"
+		existing    = `namespaces: ["shop"]`
 		ownList     = `namespaces: ["gone", "shop"]`
 	)
 	for name, c := range map[string]struct {
 		bridgeValues, values, level string
 		wantRBAC, wantNamespaces    string
 	}{
-		"no values":         {inherited, "", "", roles, ownList},
-		"other values":      {inherited, "priorityClassName: high", "", roles, ownList},
-		"the plan's values": {inherited, inherited, "none", roles, ownList},
+		"no values":         {inherited, "", "", roles, existing},
+		"other values":      {inherited, "priorityClassName: high", "", roles, existing},
+		"the plan's values": {inherited, inherited, "none", roles, existing},
 		"unknown access":    {"", "", "", clusterRole, ownList},
 		"the default level": {inherited, "", "deploy", clusterRole, ownList},
 		"no extra rules":    {inherited, "rbac: {extraRules: []}", "", clusterRole, ownList},

@@ -15,6 +15,9 @@ import (
 
 const valuesFix = `replace the agent's rbac values with these, in Helm or with "fairlead agent join --values"`
 
+const unusableNamespaceFix = "an agent with Roles must not list it, so remove it from the built-in account, " +
+	"or approve the difference in namespaces"
+
 // accessComparison compares the access of the current owner with that of one candidate.
 type accessComparison struct {
 	*comparer
@@ -272,9 +275,10 @@ func (a *accessComparison) warnOfNamespaces(lost accessSet, values rbacValues) {
 
 	for _, namespace := range listed {
 		if slices.Contains(a.contents.MissingNamespaces, namespace) {
-			a.result.warn("namespace %q does not exist; if you create it, grant the agent access to it", namespace)
+			a.result.warn("namespace %q does not exist; %s", namespace, unusableNamespaceFix)
 		} else if slices.Contains(a.profile.inaccessibleNamespaces(), namespace) {
-			a.result.warn("%s has no access to namespace %q, which may not exist", a.owner, namespace)
+			a.result.warn("%s has no access to namespace %q, which may not exist; %s", a.owner, namespace,
+				unusableNamespaceFix)
 		}
 	}
 	if lost[clusterWideRead] {

@@ -38,22 +38,11 @@
 {{- fail (printf "accounts: %q must not disable onlyNamespacedResources, because rbac.namespaces grants only namespaced Roles" .name) -}}
 {{- end -}}
 {{- range $namespace := .namespaces -}}
-{{- /* A namespace that does not exist cannot have a Role. */ -}}
-{{- $isCovered := has $namespace $.Values.rbac.namespaces -}}
-{{- if and (not $isCovered) (include "fairlead-agent.mayHaveNamespace" (dict "root" $ "name" $namespace)) -}}
+{{- if not (has $namespace $.Values.rbac.namespaces) -}}
 {{- fail (printf "accounts: namespace %q is not in rbac.namespaces, so the agent would have no permissions in it" $namespace) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
-{{- end -}}
-{{- end }}
-
-{{/* Not empty unless the namespace .name is known not to exist. */}}
-{{- define "fairlead-agent.mayHaveNamespace" -}}
-{{- if not (include "fairlead-agent.hasCluster" .root) -}}
-true
-{{- else if lookup "v1" "Namespace" "" .name -}}
-true
 {{- end -}}
 {{- end }}
 
