@@ -47,7 +47,7 @@ func (e Exposure) Describe(visible Visibility) string {
 		names = append(names, fmt.Sprintf("%s (%s)", owner.Identity, english.List(owner.Patterns, maxListedOwners)))
 	}
 	slices.Sort(names)
-	return text + ". Its accounts do not name " + english.List(names, maxListedOwners)
+	return text + ". Its account patterns lack those of " + english.List(names, maxListedOwners)
 }
 
 // ExposureFix is how to clear an Exposure.
