@@ -232,3 +232,24 @@ func TestHandover_PlanBlocksRejectedAgentUntilItWaits(t *testing.T) {
 	f.expectOutput(0, "group delete PROD --yes")
 	f.awaitOutput("adopt", "prod ready in Clouddriver's configuration agent own")
 }
+
+func TestHandover_ComparesOnlyTheAgentThatWaits(t *testing.T) {
+	t.Parallel()
+	f, _ := newHandoverFixture(t)
+	token := f.Token("*")
+	// One template can give the agents of all clusters the same token and the same name.
+	for _, declared := range []*linkv1.Account{matchingProd(), bridgetest.MatchingAccount("other")} {
+		hello := bridgetest.NewHello("agent")
+		hello.Agent.Instance = "for " + declared.GetName()
+		hello.Accounts = []*linkv1.Account{declared}
+		go f.ConnectAgentWithToken(token, hello).HandleFrames(func(frame *linkv1.SessionDown) *linkv1.SessionUp {
+			if frame.GetHandoverCheck() == nil {
+				return nil
+			}
+			return bridgetest.PassHandoverCheck(frame.GetHandoverCheck(), declared)
+		})
+	}
+	f.awaitOutput("account show other", "CONNECTION Connected")
+	f.awaitOutput("account show prod", "CONNECTION Waiting")
+	f.expectOutput(0, "adopt", "1 ready")
+}

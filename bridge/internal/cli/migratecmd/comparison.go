@@ -101,7 +101,17 @@ func printComparisons(w io.Writer, steps []*adminv1.MigrationStep) {
 func formatComparison(c *adminv1.HandoverComparison) string {
 	var text strings.Builder
 	var blockers []string
-	differences := c.GetDifferences()
+	var others, fixedByValues []*adminv1.HandoverDifference
+	for _, d := range c.GetDifferences() {
+		isAccess := d.GetSubject() == handover.SubjectAccess || d.GetSubject() == handover.SubjectGainedAccess
+		if isAccess && !d.GetApproved() {
+			fixedByValues = append(fixedByValues, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+
+	differences := slices.Concat(others, fixedByValues) // The RBAC values follow the last difference.
 	for i, d := range differences {
 		subject := output.OneLine(d.GetSubject())
 		if d.GetApproved() {
@@ -116,7 +126,7 @@ func formatComparison(c *adminv1.HandoverComparison) string {
 		}
 	}
 
-	if slices.Contains(blockers, handover.SubjectAccess) || slices.Contains(blockers, handover.SubjectGainedAccess) {
+	if len(fixedByValues) > 0 {
 		for line := range strings.Lines(output.Sanitize(c.GetRbacValues())) {
 			text.WriteString("      " + line)
 		}

@@ -121,7 +121,7 @@ func (sess *session) publishRejectedAccounts(verdicts []accounts.Verdict) {
 	var list []rejected.Account
 	for _, v := range verdicts {
 		if !v.GetAccepted() {
-			list = append(list, rejected.Account{Name: v.GetAccount(), Reason: v.GetReason(),
+			list = append(list, rejected.Account{Name: v.GetAccount(), Reason: v.GetReason(), Instance: sess.InstanceID(),
 				IsWaiting: v.GetWaiting(), Blockers: v.Blockers})
 		}
 	}

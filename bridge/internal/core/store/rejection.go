@@ -19,6 +19,8 @@ type Rejection struct {
 	// Verdict is WaitingForHandover or DeclarationRejected. It is empty for a load failure, and in the rows of bridges of
 	// 0.6.0 and earlier.
 	Verdict reasoncode.Code
+	// Instance is the ID of the agent's process. It is set only with Verdict.
+	Instance string
 	// Blockers has the comma-separated subjects of the differences that keep the agent waiting.
 	Blockers string
 	// PlanBlockers is like Blockers for the last comparison. Only SetPlanBlockers writes it, and a new verdict clears it.
@@ -34,13 +36,13 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 	type row struct {
 		Rejection
 
-		code, verdict, blockers, planBlockers sql.NullString
+		code, verdict, blockers, planBlockers, instance sql.NullString
 	}
 	rows, err := queryList(ctx, s, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, r.load_failure,
- r.verdict, r.blockers, r.plan_blockers, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
+ r.verdict, r.blockers, r.plan_blockers, r.instance, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
  FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(r *row) []any {
 		return []any{&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.RejectedAt, &r.code, &r.verdict,
-			&r.blockers, &r.planBlockers, &r.BridgeDead}
+			&r.blockers, &r.planBlockers, &r.instance, &r.BridgeDead}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list rejected accounts: %w", err)
@@ -50,6 +52,7 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 		r.LoadFailure = decodeReasonCode(r.code, r.Reason)
 		r.Verdict = decodeReasonCode(r.verdict, r.Reason)
 		if r.Verdict != "" {
+			r.Instance = r.instance.String
 			r.Blockers = r.blockers.String
 			r.PlanBlockers = r.planBlockers.String
 		}
@@ -62,18 +65,18 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
 	list = upsertable(s, list, func(r Rejection) []string { return []string{r.Bridge, r.Identity, r.Account} })
 	for part := range slices.Chunk(list, maxStatementRows) {
-		args := make([]any, 0, 9*len(part))
+		args := make([]any, 0, 10*len(part))
 		for _, r := range part {
 			args = append(args, r.Bridge, r.Identity, r.Account, r.Agent, r.Reason, r.RejectedAt,
-				encodeReasonCode(r.LoadFailure, r.Reason), encodeReasonCode(r.Verdict, r.Reason), r.Blockers)
+				encodeReasonCode(r.LoadFailure, r.Reason), encodeReasonCode(r.Verdict, r.Reason), r.Blockers, r.Instance)
 		}
 		if _, err := s.db.ExecContext(ctx,
 			s.pick("REPLACE", "INSERT")+` INTO fairlead_refused
- (bridge, identity, account, agent, reason, since, load_failure, verdict, blockers) VALUES `+
-				strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, ?)`, len(part))[2:]+
+ (bridge, identity, account, agent, reason, since, load_failure, verdict, blockers, instance) VALUES `+
+				strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, len(part))[2:]+
 				s.pick("", ` ON CONFLICT (bridge, identity, account) DO UPDATE SET agent = excluded.agent,
  reason = excluded.reason, since = excluded.since, load_failure = excluded.load_failure,
- verdict = excluded.verdict, blockers = excluded.blockers, plan_blockers = NULL`), args...); err != nil {
+ verdict = excluded.verdict, blockers = excluded.blockers, plan_blockers = NULL, instance = excluded.instance`), args...); err != nil {
 			return fmt.Errorf("cannot store rejected accounts: %w", err)
 		}
 	}

@@ -34,9 +34,16 @@ func (s *Service) findWaitingAgents(rejections []rejected.Account) map[string][]
 	}
 
 	waiting := map[string][]Candidate{}
-	for _, agent := range s.opts.Directory.AgentsNamed(func(name string) bool { return byAgent[name] != nil }) {
+	agents := s.opts.Directory.AgentsNamed(func(name string) bool { return byAgent[name] != nil })
+	isConnected := map[string]bool{}
+	for _, agent := range agents {
+		isConnected[agent.InstanceID] = true
+	}
+	for _, agent := range agents {
 		for _, r := range byAgent[agent.Name] {
-			if !isRejectedAgent(r, agent) {
+			// One template can give all agents the same name and token. After a restart, only the name is left to match.
+			isOtherProcess := r.Instance != agent.InstanceID && isConnected[r.Instance]
+			if isOtherProcess || !isRejectedAgent(r, agent) {
 				continue
 			}
 			if len(agent.IssuerPatterns) > 0 && !s.index.IsApproved(r.Name) {

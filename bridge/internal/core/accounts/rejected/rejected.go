@@ -40,6 +40,8 @@ type Account struct {
 	Name, Agent, Bridge, Reason string
 	// Identity is the subject of the agent's identity.
 	Identity string
+	// Instance is the ID of the agent's process. It is empty for a load failure, and if an older bridge has the agent.
+	Instance string
 	Since    time.Time
 	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
 	LoadFailure reasoncode.Code
@@ -112,7 +114,8 @@ func (a *Tracker) SetRejections(session, identity, agent string, accounts []Acco
 	var list []store.Rejection
 	rejectedCount := 0
 	for _, account := range accounts {
-		row := store.Rejection{Account: account.Name, Reason: account.Reason, Verdict: reasoncode.DeclarationRejected}
+		row := store.Rejection{Account: account.Name, Reason: account.Reason, Verdict: reasoncode.DeclarationRejected,
+			Instance: truncate.Text(account.Instance, maxNameLength)}
 		if account.IsWaiting {
 			row.Verdict = reasoncode.WaitingForHandover
 			row.Blockers = strings.Join(account.Blockers, ",")
@@ -287,6 +290,7 @@ func (a *Tracker) List() []Account {
 			Bridge:      r.Bridge,
 			Reason:      r.Reason,
 			Identity:    r.Identity,
+			Instance:    r.Instance,
 			LoadFailure: r.LoadFailure,
 			IsWaiting:   a.isWaiting(r),
 			Blockers:    blockersOf(r),
