@@ -39,6 +39,7 @@ type Executor struct {
 	impersonation   config.Impersonation
 	cacheFields     cachefields.Mode
 	keySecret       string
+	keyNamespace    string
 	// podWaitTimeout is how long a logs operation waits for a workload to have a pod. Tests extend it.
 	podWaitTimeout time.Duration
 	// diagnoseTimeout limits the reads that explain why a workload is not healthy. Tests change it.
@@ -60,6 +61,8 @@ type Options struct {
 	CacheFields cachefields.Mode
 	// KeySecret is the name of the Secret that stores the agent's private key, or empty.
 	KeySecret string
+	// KeyNamespace is the namespace of that Secret.
+	KeyNamespace string
 }
 
 // New returns an executor for c.
@@ -76,6 +79,7 @@ func New(c *cluster.Cluster, opts Options) *Executor {
 		impersonation:   opts.Impersonation,
 		cacheFields:     opts.CacheFields,
 		keySecret:       opts.KeySecret,
+		keyNamespace:    opts.KeyNamespace,
 
 		podWaitTimeout:  defaultPodWaitTimeout,
 		diagnoseTimeout: defaultDiagnoseTimeout,

@@ -15,7 +15,8 @@ func TestKeySecret_NeedsAccessToAllSecrets(t *testing.T) {
 	e := env.executorOfUser(env.agentNS)
 	env.deployWith(strategyCreate, "name: key", "apiVersion: v1\nkind: Secret")
 	env.deployWith(strategyCreate, "name: key", redeployRBAC+
-		"kind: Role\nrules: [{verbs: [get, update], apiGroups: [''], resources: [secrets], resourceNames: [key]}]")
+		"kind: Role\nrules: [{verbs: [get, update], apiGroups: [''], resources: [secrets], resourceNames: [key]},\n"+
+		"  {verbs: [create], apiGroups: [''], resources: [secrets]}]")
 	env.deployWith(strategyCreate, "name: key", bindingBody("RoleBinding", "Role", "key", e.cluster.Name()))
 
 	manifest := []byte(`{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "key"}}`)
@@ -23,6 +24,8 @@ func TestKeySecret_NeedsAccessToAllSecrets(t *testing.T) {
 		Get: &linkv1.Get{Kind: "secret", Namespace: env.agentNS, Name: "key"}}}
 	replace := &linkv1.Operation{Operation: &linkv1.Operation_Replace{
 		Replace: &linkv1.Replace{Namespace: env.agentNS, Manifests: manifest}}}
+	create := &linkv1.Operation{Operation: &linkv1.Operation_Create{Create: &linkv1.Create{Namespace: env.agentNS,
+		Manifests: []byte(`{"apiVersion": "v1", "kind": "Secret", "metadata": {"generateName": "other-"}}`)}}}
 	failure := func(op *linkv1.Operation) *linkv1.Failure {
 		if failures := e.Run(t.Context(), op, &bytes.Buffer{}).GetFailures(); len(failures) > 0 {
 			return failures[0]
@@ -31,16 +34,23 @@ func TestKeySecret_NeedsAccessToAllSecrets(t *testing.T) {
 	}
 	must.Eventually(t, time.Minute, "the named rule applies", func() bool { return failure(replace) == nil })
 
+	if got := failure(create); got != nil {
+		t.Fatalf("without the guard: %v", got)
+	}
+
 	e.keySecret = "key"
-	for _, op := range []*linkv1.Operation{get, replace} {
+	e.keyNamespace = env.agentNS
+	for _, op := range []*linkv1.Operation{get, replace, create} {
 		if got := failure(op); got.GetReason() != "Forbidden" {
 			t.Errorf("%v: got %v, want Forbidden", op, got)
 		}
 	}
 
 	env.grantAccess(e, []*linkv1.Access{{Verb: "get", Resource: "secrets", Namespace: env.agentNS}})
-	if got := failure(get); got != nil {
-		t.Errorf("with get on all Secrets: %v", got)
+	for _, op := range []*linkv1.Operation{get, create} {
+		if got := failure(op); got != nil {
+			t.Errorf("%v, with get on all Secrets: %v", op, got)
+		}
 	}
 	if got := failure(replace); got.GetReason() != "Forbidden" {
 		t.Errorf("without update on all Secrets: got %v, want Forbidden", got)

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 	"github.com/fairlead/fairlead/agent/internal/execute"
+	"github.com/fairlead/fairlead/agent/internal/identity"
 	"github.com/fairlead/fairlead/agent/internal/session"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -189,9 +190,10 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 }
 
 func (f *Fleet) newExecutor(c *cluster.Cluster, settings sharedSettings, log *slog.Logger) *execute.Executor {
+	keyNamespace, _ := identity.PodNamespace() // Outside a pod, the agent has no key Secret.
 	return execute.New(c, execute.Options{Log: log, SchemaCache: f.schemaCache,
 		ServerSideApply: settings.serverSideApply, Impersonation: settings.impersonation,
-		CacheFields: settings.cacheFields, KeySecret: settings.keySecret})
+		CacheFields: settings.cacheFields, KeySecret: settings.keySecret, KeyNamespace: keyNamespace})
 }
 
 // newDeclaration returns an account's settings, with the values that depend on its credentials.

@@ -37,15 +37,15 @@ func NewStore(auth *config.Identity) (Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("clouddriver.auth.certificateSecret: %w; use certificateFile when the agent runs outside a cluster", err)
 	}
-	namespace, err := podNamespace()
+	namespace, err := PodNamespace()
 	if err != nil {
 		return nil, fmt.Errorf("clouddriver.auth.certificateSecret: %w", err)
 	}
 	return NewSecretStore(restConfig, namespace, auth.CertificateSecret)
 }
 
-// podNamespace returns the namespace of the agent's pod.
-func podNamespace() (string, error) {
+// PodNamespace returns the namespace of the agent's pod.
+func PodNamespace() (string, error) {
 	if namespace := os.Getenv("POD_NAMESPACE"); namespace != "" {
 		return namespace, nil
 	}

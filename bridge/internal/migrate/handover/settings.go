@@ -32,7 +32,10 @@ func (c *Comparison) addSetting(owner Owner, change inherit.Change, declared *li
 
 func settingFix(change inherit.Change, declared *linkv1.Account) string {
 	// With Roles, the chart sets namespaces even if the user does not, so removing them would not help.
-	mayComeFromChart := change.Setting == "namespaces" && change.From != "" && change.To != ""
+	mayComeFromChart := change.Setting == "namespaces" && change.To != ""
+	if mayComeFromChart && change.From == "" {
+		return "remove namespaces from the agent's account, or approve the difference if the agent has only Roles"
+	}
 	if keys := overridingKeys(change, declared); len(keys) > 0 && !mayComeFromChart {
 		return fmt.Sprintf("remove %s from the agent's account to inherit the value", strings.Join(keys, " or "))
 	}
