@@ -134,6 +134,8 @@ type Bridge struct {
 	accounts                map[string]*bridgeAccount
 	accountList             []*bridgeAccount
 	resumeRequestsByAccount map[string]*linkv1.Resume
+	// runningAttaches names the accounts whose Attach action has no result yet, including withdrawn accounts.
+	runningAttaches map[string]bool
 	// clusterInfoBytes is the total size of the latest cluster information of all accounts.
 	clusterInfoBytes    int
 	receivedPermissions permissionList

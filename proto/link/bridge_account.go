@@ -76,6 +76,9 @@ func (acc *bridgeAccount) isAttachedAt(epoch uint64) bool {
 
 // attach starts attaching an account that is accepted and not yet attached, unless the session is draining.
 func (b *Bridge) attach(acc *bridgeAccount) {
+	if b.runningAttaches[acc.name] {
+		return // AttachDone calls attach again.
+	}
 	if acc.accepted && !b.draining && (acc.phase == phaseWaitingForAttach || acc.phase == phaseStandby) {
 		b.markAttaching(acc)
 	}
@@ -84,6 +87,10 @@ func (b *Bridge) attach(acc *bridgeAccount) {
 // markAttaching emits Attach. The result arrives in AttachDone.
 func (b *Bridge) markAttaching(acc *bridgeAccount) {
 	acc.phase = phaseAttaching
+	if b.runningAttaches == nil {
+		b.runningAttaches = map[string]bool{}
+	}
+	b.runningAttaches[acc.name] = true
 	b.emit(Attach{Account: acc.name, Instance: b.agent.GetInstance(), ResumeEpoch: acc.lastEpoch})
 }
 
@@ -115,8 +122,14 @@ type AttachResult struct {
 // AttachDone completes an Attach action.
 func (b *Bridge) AttachDone(now time.Time, r AttachResult) {
 	b.advanceClock(now)
+	wasRunning := b.runningAttaches[r.Account]
+	delete(b.runningAttaches, r.Account)
 	acc := b.accounts[r.Account]
-	if acc == nil || acc.phase != phaseAttaching {
+	if acc == nil || !wasRunning {
+		return
+	}
+	if acc.phase != phaseAttaching {
+		b.attach(acc) // The account was withdrawn or rejected in the meantime, and may be accepted again.
 		return
 	}
 	if r.StandBy == "" && r.HeldBy != "" {

@@ -608,3 +608,24 @@ func TestAttachDone_SupportsDeprecatedHeldBy(t *testing.T) {
 		t.Errorf("the agent does not stand by: %+v", notes)
 	}
 }
+
+// Concurrent attaches can finish in any order, and the fence would then reject the epoch that the agent gets.
+func TestBridge_AttachesRestartedAccountAfterEarlierAttach(t *testing.T) {
+	b := newTestBridge(t, nil)
+	acceptProd(b)
+	for _, accounts := range [][]*linkv1.Account{nil, {{Name: "prod"}}} {
+		b.ReceivedSession(startTime,
+			&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: accounts}}})
+		acceptProd(b)
+	}
+
+	for epoch := uint64(1); epoch <= 2; epoch++ {
+		if got := actionsOfType[Attach](drainBridgeActions(b)); len(got) != 1 {
+			t.Fatalf("got %v before the result with epoch %d, want one attach", got, epoch)
+		}
+		b.AttachDone(startTime, AttachResult{Account: "prod", Epoch: epoch})
+	}
+	if !b.accounts["prod"].isAttachedAt(2) {
+		t.Errorf("the account is at epoch %d, want 2", b.accounts["prod"].epoch)
+	}
+}
