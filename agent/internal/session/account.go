@@ -33,9 +33,9 @@ type accountSink struct {
 	hasSettings bool
 	// settingsError is why the settings of the last verdict are not in effect, or nil.
 	settingsError error
-	// holdsClusterInfo is set until a verdict shows that the account does not restart with inherited settings. Without
-	// them, the cluster can report namespaces and problems that the account does not have.
-	holdsClusterInfo bool
+	// mayRestart is set until a verdict shows that the account does not restart with inherited settings. Without them,
+	// the cluster can report problems that the account does not have, such as a denied list of namespaces.
+	mayRestart bool
 	// relist is the relist that the bridge is waiting for, or nil.
 	relist *relistState
 	// hasWatchedKinds is set once the cluster has called SetWatchedKinds.

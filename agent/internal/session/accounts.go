@@ -69,7 +69,7 @@ func (s *Session) buildAccounts(accounts []Account) (map[string]*accountSink, []
 			syncedKinds:  map[cats.Type]bool{},
 			droppedKinds: map[cats.Type]bool{},
 
-			holdsClusterInfo: len(a.Declaration.GetUnsetSettings()) > 0,
+			mayRestart: len(a.Declaration.GetUnsetSettings()) > 0,
 		}
 		served = append(served, link.Served{Account: a.Declaration, Records: catslink.Records{Inventory: a.Inventory}})
 	}

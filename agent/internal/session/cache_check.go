@@ -163,8 +163,11 @@ func hasSameCodes(a, b []*linkv1.CacheProblem) bool {
 // sendClusterInfo queues the cluster's last report with the cache problems. The caller holds Session.mu.
 func (a *accountSink) sendClusterInfo() {
 	facts := a.clusterInfo
-	if facts == nil || a.holdsClusterInfo {
+	if facts == nil {
 		return
+	}
+	if a.mayRestart && facts.GetProblem() != "" {
+		return // Other reports do not wait, because Clouddriver reads the namespaces as soon as it has the account.
 	}
 	if len(a.cacheCheck.reported) > 0 {
 		facts = proto.CloneOf(facts)

@@ -31,8 +31,8 @@ func (s *Session) applySettings(action link.Configure) {
 	a.feedStateMachine(func(time.Time) {
 		a.hasSettings = err == nil
 		a.settingsError = err
-		if a.holdsClusterInfo && !errors.Is(err, ErrRestarting) {
-			a.holdsClusterInfo = false
+		if a.mayRestart && !errors.Is(err, ErrRestarting) {
+			a.mayRestart = false
 			a.sendClusterInfo()
 		}
 	})

@@ -47,9 +47,13 @@ func TestAccount_StartsOnlyWithInheritedSettingsInEffect(t *testing.T) {
 				return c.err
 			}
 			must.NoError(t, s.SetAccounts([]Account{account}, nil))
-			s.lookupAccount("a").SetClusterInfo(&linkv1.Facts{Account: "a"})
+			s.lookupAccount("a").SetClusterInfo(&linkv1.Facts{Account: "a", Namespaces: []string{"shop"}})
+			if !s.sendsFacts() {
+				t.Errorf("%s: did not send the namespaces before the verdict", name)
+			}
+			s.lookupAccount("a").SetClusterInfo(&linkv1.Facts{Account: "a", Problem: "cannot list namespaces"})
 			if s.sendsFacts() {
-				t.Errorf("%s: sent the facts before the verdict", name)
+				t.Errorf("%s: sent a problem before the verdict", name)
 			}
 
 			s.receiveFrame(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{
