@@ -14,7 +14,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// findUnsetSettings returns the inheritable settings that an account's entry does not set. An empty value counts as set.
+// findUnsetSettings returns the inheritable settings that an account's entry does not set. An empty value counts as
+// set.
 func findUnsetSettings(account *yaml.Node) []string {
 	isSet := func(key string) bool { return yamltree.Lookup(account, key) != nil }
 	return slices.DeleteFunc(inheritance.Names(), func(name string) bool {

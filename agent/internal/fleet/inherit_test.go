@@ -96,7 +96,8 @@ func TestFleet_KeepsInheritedSettingsUnlessConfigured(t *testing.T) {
 	} {
 		p.configure(step.kubeconfig, step.settings)
 		d := p.account().Declaration
-		if !slices.Equal(d.GetNamespaces(), step.namespaces) || !slices.Equal(d.GetRequiredGroupMembership(), step.groups) {
+		if !slices.Equal(d.GetNamespaces(), step.namespaces) ||
+			!slices.Equal(d.GetRequiredGroupMembership(), step.groups) {
 			t.Errorf("%+v: declared %v", step, d)
 		}
 		must.NoError(t, p.account().ApplySettings(nil, source))

@@ -174,8 +174,9 @@ func (r *Registry) storeAccount(ctx context.Context, req request, s *snapshot,
 		}
 	}
 
+	declaration := proto.CloneOf(account.Declaration)
 	next := &accountEntry{
-		Account:          Account{Declaration: proto.CloneOf(account.Declaration), DeclaringAgent: account.DeclaringAgent},
+		Account:          Account{Declaration: declaration, DeclaringAgent: account.DeclaringAgent},
 		owner:            account.Owner.Text,
 		agent:            account.Agent,
 		declarationBytes: proto.Size(account.Declaration),

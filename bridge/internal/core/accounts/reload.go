@@ -160,8 +160,9 @@ func (r *Registry) loadMissingAccounts(ctx context.Context, declared []*linkv1.A
 	var unknown []string
 	r.mu.Lock()
 	for _, d := range declared {
-		if r.accounts[d.GetName()] == nil && !r.removalsInProgress[d.GetName()] && decision.CheckName(d.GetName()) == "" {
-			unknown = append(unknown, d.GetName())
+		name := d.GetName()
+		if r.accounts[name] == nil && !r.removalsInProgress[name] && decision.CheckName(name) == "" {
+			unknown = append(unknown, name)
 		}
 	}
 	r.mu.Unlock()

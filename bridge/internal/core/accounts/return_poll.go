@@ -62,7 +62,7 @@ func (r *Registry) AwaitFirstPoll(ctx context.Context, name string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("Clouddriver uses built-in account %q, but has not polled it yet, so its views are outdated "+
+	return fmt.Errorf("built-in account %q is in use, but Clouddriver has not polled it yet, so its views are outdated "+
 		"(search Clouddriver's log for the account); %w", name, ErrReturnPending)
 }
 

@@ -16,14 +16,15 @@ type Rejection struct {
 	Agent, Reason             string
 	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
 	LoadFailure reasoncode.Code
-	// Verdict is WaitingForHandover or DeclarationRejected. It is empty for a load failure, and in the rows of bridges of
-	// 0.6.0 and earlier.
+	// Verdict is WaitingForHandover or DeclarationRejected. It is empty for a load failure, and in the rows of
+	// bridges of 0.6.0 and earlier.
 	Verdict reasoncode.Code
 	// Instance is the ID of the agent's process. It is set only with Verdict.
 	Instance string
 	// Blockers has the comma-separated subjects of the differences that keep the agent waiting.
 	Blockers string
-	// PlanBlockers is like Blockers for the last comparison. Only SetPlanBlockers writes it, and a new verdict clears it.
+	// PlanBlockers is like Blockers for the last comparison. Only SetPlanBlockers writes it, and a new verdict
+	// clears it.
 	PlanBlockers string
 	// RejectedAt is when the bridge rejected the account, in Unix milliseconds.
 	RejectedAt int64

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	rbacv1 "k8s.io/api/rbac/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/agent/deploy"
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // The values of the chart's rbac.level that a plan can select.
@@ -46,7 +46,7 @@ func loadLevel(level string) (ruleSet, error) {
 		return ruleSet{}, err
 	}
 	var role rbacv1.ClusterRole
-	if err := yaml.Unmarshal(text, &role); err != nil { // The role is the first document.
+	if err := safeyaml.UnmarshalObject(text, &role); err != nil { // The role is the first document.
 		return ruleSet{}, fmt.Errorf("cannot read the RBAC level %s: %w", level, err)
 	}
 

@@ -50,8 +50,9 @@ func TestCompare_ShowsOnlyExplicitSettingsAsDifferences(t *testing.T) {
 			want:     map[string]string{"namespaces": removeOmissions, "omitNamespaces": removeOmissions},
 		},
 		"the namespaces of the chart's Roles": {
-			declared: &linkv1.Account{Namespaces: []string{"default", "shop"}, UnsetSettings: unsetExcept("namespaces")},
-			want:     map[string]string{"namespaces": `set namespaces: ["shop"] in the agent's account`},
+			declared: &linkv1.Account{Namespaces: []string{"default", "shop"},
+				UnsetSettings: unsetExcept("namespaces")},
+			want: map[string]string{"namespaces": `set namespaces: ["shop"] in the agent's account`},
 		},
 		"an agent of 0.6.0": {
 			declared: &linkv1.Account{DefaultNamespace: "shop", RequiredGroupMembership: []string{"ops"}},

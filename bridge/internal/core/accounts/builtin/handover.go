@@ -14,8 +14,8 @@ import (
 // Unchecked is the subject of a difference that stands for whatever could not be compared.
 const Unchecked = "unchecked"
 
-// Handover is the stored state of a replacement. Package handover compares the accounts, and package decision admits only
-// the agents that passed.
+// Handover is the stored state of a replacement. Package handover compares the accounts, and package decision admits
+// only the agents that passed.
 type Handover struct {
 	// Approved lists the subjects of the differences that an operator has approved.
 	Approved []string `json:"approved,omitempty"`

@@ -44,7 +44,8 @@ func TestDecide_LimitsPermissions(t *testing.T) {
 	} {
 		name := builtInProd(nil, store.Reservation{})
 		name.Lookup.BuiltIn.Accounts[0].Permissions = permission.Parse([]byte(c.builtIn))
-		declaration := Declaration{Source: FromArmory, Name: "prod", Permissions: permission.Parse([]byte(c.replacement))}
+		declaration := Declaration{Source: FromArmory, Name: "prod",
+			Permissions: permission.Parse([]byte(c.replacement))}
 		got := Decide(name, declaration, Identity{}).Reason
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
@@ -102,7 +103,8 @@ func TestDecide_KeepsInheritedSettingsWithoutTheBuiltInAccount(t *testing.T) {
 		t.Fatalf("got %+v", moved)
 	}
 	got := moved.Account.Declaration
-	if got.GetDefaultNamespace() != "shop" || len(got.GetNamespaces()) != 1 || permission.FromAccount(got).Unrestricted {
+	isUnrestricted := permission.FromAccount(got).Unrestricted
+	if got.GetDefaultNamespace() != "shop" || len(got.GetNamespaces()) != 1 || isUnrestricted {
 		t.Errorf("the account did not inherit its settings: {%v}", got)
 	}
 

@@ -45,8 +45,8 @@ type Account struct {
 	Since    time.Time
 	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
 	LoadFailure reasoncode.Code
-	// IsWaiting is true if the agent only waits for the handover of a built-in account. Blockers then lists the subjects
-	// of the known differences.
+	// IsWaiting is true if the agent only waits for the handover of a built-in account. Blockers then lists the
+	// subjects of the known differences.
 	IsWaiting bool
 	Blockers  []string
 }
