@@ -28,8 +28,8 @@ func checkReturns(_ context.Context, env *checkInput) (findings []Finding) {
 			f.Fix = "check that every Clouddriver is running, and search its log for the account"
 		}
 		if phase == store.PhaseSweeping {
-			f.Text = "Clouddriver has not polled " + summarizeNames(names) + " since the return to the built-in " +
-				"provider, so the views are outdated"
+			f.Text = "no poll has cached " + summarizeNames(names) + " since the return to the built-in provider, " +
+				"so the views are outdated"
 			f.Fix = "check that Clouddriver can read the cluster, and search the log of the replicas that cache " +
 				"for the account"
 		}

@@ -121,8 +121,8 @@ func (sess *session) publishRejectedAccounts(verdicts []accounts.Verdict) {
 	var list []rejected.Account
 	for _, v := range verdicts {
 		if !v.GetAccepted() {
-			list = append(list, rejected.Account{Name: v.GetAccount(), Reason: v.GetReason(), Instance: sess.InstanceID(),
-				IsWaiting: v.GetWaiting(), Blockers: v.Blockers})
+			list = append(list, rejected.Account{Name: v.GetAccount(), Reason: v.GetReason(),
+				Instance: sess.InstanceID(), IsWaiting: v.GetWaiting(), Blockers: v.Blockers})
 		}
 	}
 	if r := sess.service.cfg.RejectionTracker; r != nil && sess.ctx.Err() == nil {

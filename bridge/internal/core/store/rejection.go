@@ -69,7 +69,8 @@ func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
 		args := make([]any, 0, 10*len(part))
 		for _, r := range part {
 			args = append(args, r.Bridge, r.Identity, r.Account, r.Agent, r.Reason, r.RejectedAt,
-				encodeReasonCode(r.LoadFailure, r.Reason), encodeReasonCode(r.Verdict, r.Reason), r.Blockers, r.Instance)
+				encodeReasonCode(r.LoadFailure, r.Reason), encodeReasonCode(r.Verdict, r.Reason),
+				r.Blockers, r.Instance)
 		}
 		if _, err := s.db.ExecContext(ctx,
 			s.pick("REPLACE", "INSERT")+` INTO fairlead_refused

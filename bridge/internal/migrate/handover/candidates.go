@@ -41,7 +41,8 @@ func (s *Service) findWaitingAgents(rejections []rejected.Account) map[string][]
 	}
 	for _, agent := range agents {
 		for _, r := range byAgent[agent.Name] {
-			// One template can give all agents the same name and token. After a restart, only the name is left to match.
+			// One template can give all agents the same name and token. After a restart, only the name
+			// is left to match.
 			isOtherProcess := r.Instance != agent.InstanceID && isConnected[r.Instance]
 			if isOtherProcess || !isRejectedAgent(r, agent) {
 				continue
