@@ -87,7 +87,8 @@ func TestCompareSettings_AsksForValueThatChangedAfterTheMove(t *testing.T) {
 
 		c.compareSettings(newFakeSide(), &linkv1.Account{Environment: "live"}, declared)
 
-		if got, want := fixesBySubject(c)["environment"], `set environment: "live" in the agent's account`; got != want {
+		const want = `set environment: "live" in the agent's account`
+		if got := fixesBySubject(c)["environment"]; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
