@@ -9,11 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts/inherit"
-	"github.com/fairlead/fairlead/bridge/internal/core/operations/namespaces"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
-	"github.com/fairlead/fairlead/internal/inheritance"
-	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -38,7 +34,7 @@ func (r *Registry) Retention(name string) time.Duration {
 
 // retention implements Retention. stored is the account's declaration, or nil.
 func (r *Registry) retention(name string, stored *linkv1.Account) time.Duration {
-	if hasInheritedLimits(stored) {
+	if decision.HasInheritedLimits(stored) {
 		return 0 // The agent could return after a restart, and declare the account without them.
 	}
 	policy := r.policyFor(name)
@@ -47,18 +43,6 @@ func (r *Registry) retention(name string, stored *linkv1.Account) time.Duration 
 		return 0
 	}
 	return max(retention, policy.ReplaceAfter) // A removal frees the name for any agent.
-}
-
-// hasInheritedLimits reports whether an account limits its users or namespaces with settings that its agent's
-// configuration lacks.
-func hasInheritedLimits(stored *linkv1.Account) bool {
-	if stored.GetInherited() == nil {
-		return false
-	}
-	if inheritance.IsInheritable(stored, inherit.Permissions) && !permission.FromAccount(stored).Unrestricted {
-		return true
-	}
-	return inheritance.IsInheritable(stored, "namespaces") && namespaces.IsLimited(stored)
 }
 
 // removeExpired removes accounts that have been disconnected for longer than their retention.

@@ -31,7 +31,7 @@ func rulesFor(source Source) []rule {
 		return []rule{
 			checkName, checkIdentity, checkDuplicate, checkNotReturned, checkAssignment,
 			requireAccount, checkAgentKey, checkBinding,
-			completeAccount, checkTeam, checkForeignGroups,
+			checkInheritedLimits, completeAccount, checkTeam, checkForeignGroups,
 			acceptUnchanged,
 			checkLimits, requireLookup, checkGroupName, checkCachedName, checkBuiltIn, checkHandover, planStorage,
 		}

@@ -114,6 +114,16 @@ func TestDecide_KeepsInheritedSettingsWithoutTheBuiltInAccount(t *testing.T) {
 		t.Errorf("after a restart of the agent: got %+v", again)
 	}
 
+	// An agent of 0.6.0 reads the same template, but would declare the account without limits.
+	old := Decide(Name{Account: moved.Account}, fromAgent(&linkv1.Account{Name: "prod"}), fleet)
+	if old.Rule != RuleInheritance {
+		t.Errorf("after a downgrade of the agent: got %+v", old)
+	}
+	explicit := Decide(Name{Account: moved.Account, Lookup: &Lookup{}}, fromAgent(settings), fleet)
+	if explicit.Outcome != Accepted {
+		t.Errorf("an older agent that sets the limits: got %+v", explicit)
+	}
+
 	// After a database restore, the agent's memory is the only record.
 	remembering := proto.CloneOf(template)
 	remembering.Inherited = got.GetInherited()

@@ -38,6 +38,7 @@ const (
 	RuleAssignment    Rule = "assignment"
 	RuleAgentKey      Rule = "agent-key"
 	RuleBinding       Rule = "binding"
+	RuleInheritance   Rule = "inheritance"
 	RuleTeam          Rule = "team"
 	RuleForeignGroup  Rule = "foreign-group"
 	RuleLimit         Rule = "limit"
