@@ -132,7 +132,7 @@ func TestAdminExecute_RunsOnGroupsAsCaller(t *testing.T) {
 	}
 	b.WaitFor("both accounts are connected", func() bool {
 		_, body := operator.post("ListAccounts", "{}")
-		return strings.Count(body, `"connected"`) == 2
+		return bridgetest.CountConnected(body) == 2
 	})
 
 	for _, c := range []struct {

@@ -131,7 +131,7 @@ func TestGroupCommand_ResumesAfterInterruption(t *testing.T) {
 	// connected.
 	b.WaitFor("both accounts are connected", func() bool {
 		_, body := b.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
-		return strings.Count(body, `"connected"`) == 2
+		return bridgetest.CountConnected(body) == 2
 	})
 	b.WaitFor("both accounts are in the group", func() bool {
 		_, body := b.Post(listGroupsPath, "{}")

@@ -104,28 +104,28 @@ func (p *Progress) ToProto() *adminv1.MoveProgress {
 			continue
 		}
 		slices.Sort(accounts)
-		text, command := p.describe(step, shell.Quote(accounts[0]))
+		text, command := p.describe(step, accounts[0])
 		message.Remaining = append(message.Remaining,
 			&adminv1.UnmovedAccounts{Reason: string(step), Text: text, Accounts: accounts, Command: command})
 	}
 	return message
 }
 
-// describe returns the text and the next command for the accounts at a step. example is one of their names, quoted.
+// describe returns the text and the next command for the accounts at a step. example is one of their names.
 func (p *Progress) describe(step step, example string) (text, command string) {
 	switch step {
 	case stepWaiting:
 		return "waiting to be compared and moved", "fairlead adopt"
 	case stepBlocked:
-		return "waiting, but blocked by " + p.describeBlockers(), "fairlead adopt --accounts " + example
+		return "waiting, but blocked by " + p.describeBlockers(), "fairlead adopt --accounts " + shell.Quote(example)
 	case stepRejected:
-		return "with an agent that is rejected or cannot load the account", "fairlead account show " + example
+		return "with an agent that is rejected or cannot load the account", "fairlead account show " + shell.Quote(example)
 	case stepReturning:
 		return "returning to the built-in provider", "fairlead account list --state returning"
 	case stepReleased:
-		return "released to the built-in provider", "fairlead account show " + example
+		return "released to the built-in provider", "fairlead account show " + shell.Quote(example)
 	}
-	return "without an agent", "fairlead agent join --account " + example + " --enroll-within 1h"
+	return "without an agent", "fairlead agent join --account " + shell.Quote(example) + " --enroll-within 1h"
 }
 
 // describeBlockers returns the subjects of the differences with their counts, such as "access (9), namespaces (2)".

@@ -78,7 +78,7 @@ func newDeployedGroup(t *testing.T, n int) (*fixture, *fakeConfigMaps) {
 	}
 	f.ConnectAgent(bridgetest.NewHello("agent", clusters.names...)).HandleOperations(clusters.handle)
 	f.WaitFor("the accounts are connected", func() bool {
-		return strings.Count(f.callAdmin("ListAccounts", map[string]any{}), `"connected"`) == n
+		return bridgetest.CountConnected(f.callAdmin("ListAccounts", map[string]any{})) == n
 	})
 	f.saveGroup(`{"name":"shops","accounts":["shop-*"]}`)
 	operator := f.logIn(f.adminToken())

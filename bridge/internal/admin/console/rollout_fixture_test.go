@@ -40,7 +40,7 @@ func newFakeFleet(t *testing.T, settings string, accounts ...string) *fakeFleet 
 	f.ConnectAgent(bridgetest.NewHello("agent", accounts...)).HandleOperations(f.clusters.Handle)
 	f.WaitFor("the accounts are connected", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
-		return strings.Count(body, `"connected"`) == len(accounts)
+		return bridgetest.CountConnected(body) == len(accounts)
 	})
 	f.setGroup(settings)
 	return f

@@ -159,6 +159,8 @@ func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "ALTER TABLE fairlead_group_change DROP COLUMN target_key")
 	d.Exec(t, "ALTER TABLE fairlead_claim DROP COLUMN handover")
 	d.Exec(t, "ALTER TABLE fairlead_group_change DROP COLUMN superseded_by")
+	d.Exec(t, `ALTER TABLE fairlead_refused DROP COLUMN verdict, DROP COLUMN blockers, DROP COLUMN plan_blockers,
+ DROP COLUMN instance`)
 	s := d.Open(t)
 	s.ReturnMark(agent)
 	expectRestores(t, d, s, 1)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
@@ -41,6 +42,7 @@ type Registry interface {
 	AwaitFirstPoll(ctx context.Context, name string) error
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
 	BuiltIn() *builtin.Index
+	Decide(ctx context.Context, declaration decision.Declaration) (decision.Verdict, error)
 }
 
 // Options configures a Service.
@@ -128,14 +130,20 @@ func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
 	return steps, nil
 }
 
-// checkNewName returns the reason why the dynamic account that a step creates could not use its name, or "".
+// checkNewName returns the reason why the dynamic account that a step would create could not use its name, or "".
 func (s *Service) checkNewName(ctx context.Context, step Step) (reason string, err error) {
-	isCreated := step.intent == intentCreate || step.intent == intentStoreInactive
-	if step.Status != Ready || !isCreated {
-		return "", nil
-	}
 	if _, exists := s.opts.DynamicAccounts.Get(step.Name); exists {
 		return "", nil // An interrupted wave has created it.
+	}
+	if step.Status == Blocked { // The fix for any other problem would be in vain if a group has the name.
+		verdict, err := s.opts.Registry.Decide(ctx, decision.Declaration{Source: decision.FromBuiltIn, Name: step.Name})
+		if verdict.Rule != decision.RuleGroupName {
+			return "", err
+		}
+		return verdict.Reason, nil
+	}
+	if step.intent != intentCreate && step.intent != intentStoreInactive {
+		return "", nil
 	}
 	req := dynamic.ChangeRequest{Source: step.source(), Origin: step.origin}
 	return s.opts.DynamicAccounts.CheckNewName(ctx, req, step.definition)
