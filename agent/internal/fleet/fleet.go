@@ -181,8 +181,8 @@ func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAc
 	next := make(map[string]*managedAccount, len(cfg.Accounts)+len(f.dynamicAccounts))
 	for _, account := range f.desiredAccounts(cfg) {
 		m := f.accounts[account.Name]
-		if m == nil || settingsChanged || !sameCredentialSource(m.configured, account) || vaultChanged &&
-			account.KubeconfigSecret != nil {
+		usesChangedVault := vaultChanged && account.KubeconfigSecret != nil
+		if m == nil || settingsChanged || usesChangedVault || !sameCredentialSource(m.configured, account) {
 			m = f.replaceAccount(m, account)
 			needCredentials = append(needCredentials, m)
 		} else {

@@ -32,7 +32,9 @@ func TestSession_OpensStreamsAfterWelcome(t *testing.T) {
 	must.Eventually(t, waitTimeout, "the state is connected", func() bool { s := a.State(); return s.Connected && s.Problem == "" })
 	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: "a",
 		Reason: "not yours"}}})
-	must.Eventually(t, waitTimeout, "the rejected account is reported", func() bool { return a.State().RejectedAccounts["a"].Reason == "not yours" })
+	must.Eventually(t, waitTimeout, "the rejected account is reported", func() bool {
+		return a.State().RejectedAccounts["a"].Reason == "not yours"
+	})
 	p.sendAttached(1)
 	must.Eventually(t, waitTimeout, "the rejection is cleared", func() bool {
 		return len(a.State().RejectedAccounts) == 0

@@ -26,7 +26,7 @@ type Name struct {
 	Dynamic DynamicAccount
 	// IsDynamicUnknown is true until the dynamic accounts are loaded.
 	IsDynamicUnknown bool
-	// UnservableReason says why the agent must not serve the dynamic account. It is empty if the agent may.
+	// UnservableReason is the reason why the agent must not serve the dynamic account, or "".
 	UnservableReason string
 
 	Policy Policy
@@ -146,7 +146,7 @@ type Declaration struct {
 type Identity struct {
 	Subject string
 	Key     identity.AgentKey
-	// DenialReason says why the identity does not allow the name. It is empty if it does.
+	// DenialReason is the reason why the identity does not allow the name. It is empty if it does.
 	DenialReason string
 	// Team has the account patterns of the team that issued the agent's token. Manager has those of a manager of either
 	// role.
