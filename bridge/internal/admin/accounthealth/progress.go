@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -24,6 +25,15 @@ const (
 	stepReleased  step = "released"
 )
 
+// Reservations reports how an account got its name.
+type Reservations interface {
+	// IsApproved reports whether an operator has allowed a handover. By that, a moved account still counts after its
+	// built-in definition is deleted.
+	IsApproved(account string) bool
+	// IsContested reports whether an account was accepted before its built-in account was known, and is being removed.
+	IsContested(key store.ReservationKey) bool
+}
+
 // Progress counts the built-in accounts that have moved to agents, and groups the others by what they lack.
 type Progress struct {
 	steps map[string]step
@@ -31,13 +41,12 @@ type Progress struct {
 	blockedBy map[string]int
 	// hasReplacement is true if Clouddriver still defines an account that has moved.
 	hasReplacement bool
-	isApproved     func(account string) bool
+	reservations   Reservations
 }
 
-// NewProgress returns the progress of built-in accounts that have no agents. isApproved reports whether an operator
-// has allowed a handover, by which a moved account still counts after its built-in definition is deleted.
-func NewProgress(builtInNames []string, isApproved func(account string) bool) *Progress {
-	p := &Progress{steps: map[string]step{}, blockedBy: map[string]int{}, isApproved: isApproved}
+// NewProgress returns the progress of built-in accounts that have no agents.
+func NewProgress(builtInNames []string, reservations Reservations) *Progress {
+	p := &Progress{steps: map[string]step{}, blockedBy: map[string]int{}, reservations: reservations}
 	for _, name := range builtInNames {
 		p.steps[name] = stepNoAgent
 	}
@@ -48,12 +57,15 @@ func NewProgress(builtInNames []string, isApproved func(account string) bool) *P
 func (p *Progress) Add(r *Result) {
 	step := r.step()
 	if _, isBuiltIn := p.steps[r.Name]; !isBuiltIn {
-		if step == stepMoved && p.isApproved(r.Name) {
+		if step == stepMoved && p.reservations.IsApproved(r.Name) {
 			p.steps[r.Name] = stepMoved
 		}
 		return
 	}
 
+	if step == stepMoved && p.reservations.IsContested(store.ReservationKey{Name: r.Name}) {
+		step = stepRejected
+	}
 	p.steps[r.Name] = step
 	switch step {
 	case stepMoved:

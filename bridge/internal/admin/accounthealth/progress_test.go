@@ -5,14 +5,21 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 type fleet map[string][]condition
 
-// progressOf returns the progress of a fleet. Only the account "deleted" has an approval.
+// fakeReservations has an approval only for the account "deleted", and no reservation for "contested".
+type fakeReservations struct{}
+
+func (fakeReservations) IsApproved(name string) bool { return name == "deleted" }
+
+func (fakeReservations) IsContested(key store.ReservationKey) bool { return key.Name == "contested" }
+
 func progressOf(builtInNames []string, accounts fleet) *adminv1.MoveProgress {
-	p := NewProgress(builtInNames, func(name string) bool { return name == "deleted" })
+	p := NewProgress(builtInNames, fakeReservations{})
 	for name, conditions := range accounts {
 		r := evaluate(conditions...)
 		r.Name = name
@@ -50,6 +57,13 @@ func TestProgress_GroupsAccountsByWhatTheyLack(t *testing.T) {
 	}
 	if text := p.GetRemaining()[1].GetText(); text != "waiting, but blocked by access (2), namespaces (1)" {
 		t.Errorf("got the text %q", text)
+	}
+}
+
+func TestProgress_DoesNotCountContestedAccountAsMoved(t *testing.T) {
+	p := progressOf([]string{"moved", "contested"}, fleet{"moved": {connected}, "contested": {connected}})
+	if p.GetMoved() != 1 || p.GetTotal() != 2 {
+		t.Errorf("got %d of %d moved, want 1 of 2", p.GetMoved(), p.GetTotal())
 	}
 }
 

@@ -122,7 +122,7 @@ func (s *StatusHandler) listTokens(ctx context.Context, loadTokens tokenLoader) 
 // newProgress returns the initial progress of the visible built-in accounts.
 func (s *StatusHandler) newProgress(visibility identity.Visibility) *accounthealth.Progress {
 	builtIn := s.Registry.BuiltIn()
-	return accounthealth.NewProgress(slices.DeleteFunc(builtIn.Names(), visibility.Excludes), builtIn.IsApproved)
+	return accounthealth.NewProgress(slices.DeleteFunc(builtIn.Names(), visibility.Excludes), builtIn)
 }
 
 // listAccounts evaluates the visible accounts, including those that never connected.
