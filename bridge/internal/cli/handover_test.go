@@ -69,6 +69,7 @@ func TestHandover_RepeatedJoinKeepsAccess(t *testing.T) {
 	f.awaitOutput("adopt --approve access", "gained-access: unlike the built-in account, the agent can do anything")
 	f.expectOutput(cmdutil.ExitCheckFailed, "adopt --approve access", `namespaces: ["default"]`,
 		"--approve gained-access")
+	f.awaitOutput("adopt", "Everyone who can use the account would then have the gained access.")
 	f.expectOutput(0, "account allow-replacement prod --approve gained-access")
 	f.WaitFor("the agent has the account", f.isServedByAgent)
 	out := f.expectOutput(0, "agent join --account prod --agent-address bridge.example.com:9091 --export")

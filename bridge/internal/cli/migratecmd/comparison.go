@@ -136,7 +136,11 @@ func formatComparison(c *adminv1.HandoverComparison) string {
 	}
 	if len(blockers) > 0 {
 		slices.Sort(blockers)
-		fmt.Fprintf(&text, "  To move anyway, add --approve %s.\n", strings.Join(slices.Compact(blockers), ","))
+		blockers = slices.Compact(blockers)
+		fmt.Fprintf(&text, "  To move anyway, add --approve %s.\n", strings.Join(blockers, ","))
+	}
+	if slices.Contains(blockers, handover.SubjectGainedAccess) {
+		text.WriteString("  Everyone who can use the account would then have the gained access.\n")
 	}
 	return text.String()
 }

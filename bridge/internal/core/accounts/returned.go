@@ -15,15 +15,26 @@ import (
 // Return is like Remove, but agents that declare the account are then rejected until ResumeAccount is called. It
 // returns the number of deleted rows and whether the account existed.
 func (r *Registry) Return(ctx context.Context, name string) (deleted int, found bool, err error) {
+	deadline := time.Now().Add(returnTimeout)
+	if deleted, found, err = r.ReturnWithoutFirstPoll(ctx, name); err != nil {
+		return deleted, found, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	return deleted, found, r.AwaitFirstPoll(ctx, name)
+}
+
+// ReturnWithoutFirstPoll is the part of Return that ends when the account has left the registry.
+func (r *Registry) ReturnWithoutFirstPoll(ctx context.Context, name string) (deleted int, found bool, err error) {
 	needsReturn, err := r.needsReturn(ctx, name)
 	if err != nil {
 		return 0, false, err
 	}
 	if needsReturn {
-		return 0, true, r.returnUntilPolled(ctx, name, store.CauseExplicitReturn)
+		return 0, true, r.returnAccount(ctx, name, store.CauseExplicitReturn)
 	}
 	if !r.Has(name) { // The account is unknown or already returned. Any cached rows are Clouddriver's.
-		return 0, r.IsReturned(name), r.AwaitFirstPoll(ctx, name)
+		return 0, r.IsReturned(name), nil
 	}
 
 	if err := r.builtIn.RetainReservation(ctx, name); err != nil {

@@ -167,10 +167,11 @@ func (s *Service) addFreezes(ctx context.Context, c *Comparison, name string) er
 	return nil
 }
 
-// Return returns an account from an agent's configuration to the built-in provider, and waits until Clouddriver
-// confirms that. The agent then waits for another handover. Return can be repeated after an interruption.
+// Return returns an account from an agent's configuration to the built-in provider, and waits for Clouddriver's
+// first poll. The agent waits for another handover before then, so that an interruption does not leave the account
+// released. Return can be repeated.
 func (s *Service) Return(ctx context.Context, name string) error {
-	if _, _, err := s.opts.Registry.Return(ctx, name); err != nil {
+	if _, _, err := s.opts.Registry.ReturnWithoutFirstPoll(ctx, name); err != nil {
 		return err
 	}
 	// End the approval before the return, or the agent would get the account again.
@@ -180,8 +181,10 @@ func (s *Service) Return(ctx context.Context, name string) error {
 	if _, err := s.opts.Registry.ResumeAccount(ctx, name); err != nil {
 		return err
 	}
-	_, err := s.index.DeleteReservation(ctx, name)
-	return err
+	if _, err := s.index.DeleteReservation(ctx, name); err != nil {
+		return err
+	}
+	return s.opts.Registry.AwaitFirstPoll(ctx, name)
 }
 
 // InheritedSettings returns the settings that a new agent needs to serve an account as it is served now. It returns nil
