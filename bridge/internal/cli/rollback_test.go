@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -41,6 +43,64 @@ func TestRollback_NamesFreeze(t *testing.T) {
 			f.expectOutput(0, "audit list", "approved freeze")
 		})
 	}
+}
+
+func TestRemoval_WarnsAboutFreeze(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"uninstall --accounts --yes", "account remove prod --yes"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			f, _ := newMovedFixture(t)
+			f.expectOutput(0, "freeze pro* --for 1h --reason audit")
+
+			f.expectOutput(0, command, `the freeze of "pro*" (audit) will not apply`)
+			if f.isServedByAgent() {
+				t.Error("the agent still serves the account")
+			}
+		})
+	}
+}
+
+func TestDeactivate_WarnsAboutFreeze(t *testing.T) {
+	t.Parallel()
+	f := newArmoryFixture(t)
+	startAdoptedFleet(f, 2)
+	f.expectOutput(0, "freeze own-0 --for 1h --reason audit")
+
+	f.expectOutput(0, "account deactivate own-* --dry-run", `the freeze of "own-0" (audit) will not apply`)
+	if out := f.expectOutput(0, "account deactivate own-1 --dry-run"); strings.Contains(out, "freeze") {
+		t.Errorf("got a warning for another account: %s", out)
+	}
+}
+
+func TestRollback_LeavesAgentWaitingAfterInterruption(t *testing.T) {
+	t.Parallel()
+	f, plugin := newMovedFixture(t)
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_UNSPECIFIED)
+	ctx, interrupt := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() {
+		c := newRootCommand(newOptions(t))
+		c.SetOut(io.Discard)
+		c.SetErr(io.Discard)
+		c.SetArgs([]string{"--bridge=" + f.address, "--token-file=" + f.Config.Admin.TokenFile, "adopt", "--rollback",
+			"--yes"})
+		ended <- c.ExecuteContext(ctx)
+	}()
+
+	f.WaitFor("the account waits only for its first poll", func() bool {
+		_, out := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
+		compact := strings.Join(strings.Fields(out), "")
+		return strings.Contains(compact, `"detailedState":"returning"`) && strings.Contains(compact, `"state":"refused"`)
+	})
+	interrupt()
+	if err := <-ended; err == nil {
+		t.Fatal("the rollback succeeded before the first poll")
+	}
+
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
+	f.awaitOutput("account list --state waiting", "prod")
+	f.expectOutput(0, "adopt --rollback --yes", "prod rolled back")
 }
 
 func TestRollback_WarnsAboutFailedPoll(t *testing.T) {

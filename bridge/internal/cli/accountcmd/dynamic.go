@@ -279,6 +279,9 @@ func dynamicChangeCommand(o *cmdutil.Options, change string, c *cobra.Command) *
 		if err := validateWaitTimeout(wait); err != nil {
 			return err
 		}
+		if change == "deactivate" || change == "delete" {
+			cmdutil.WarnAboutFreezes(o, c, args)
+		}
 		request.Names, request.WaitMs = args, toMilliseconds(wait)
 		response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ChangeDynamicAccounts, &request)
 		if err != nil {

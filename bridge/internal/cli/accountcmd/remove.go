@@ -70,6 +70,7 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 		return err
 	}
 	warnAboutConnectedAgents(o, c, args, dynamic)
+	cmdutil.WarnAboutFreezes(o, c, slices.Concat(declared, dynamic))
 	impacts, err := loadImpacts(o, c, slices.Concat(declared, dynamic))
 	if err != nil {
 		return err

@@ -47,6 +47,7 @@ func printImpactsBeforeConfirmation(o *cmdutil.Options, c *cobra.Command, args [
 		return
 	}
 	warnAboutConnectedAgents(o, c, args, dynamic)
+	cmdutil.WarnAboutFreezes(o, c, slices.Concat(declared, dynamic))
 	if impacts, err := loadImpacts(o, c, slices.Concat(declared, dynamic)); err == nil {
 		printImpacts(c.ErrOrStderr(), impacts)
 	}

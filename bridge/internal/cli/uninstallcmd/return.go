@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/migration"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -21,8 +22,7 @@ func returnAccounts(ctx context.Context, client cmdutil.AdminClient, names []str
 		errs := make([]error, len(batch))
 		var calls sync.WaitGroup
 		for i, name := range batch {
-			request := &adminv1.ReleaseAccountRequest{Name: name}
-			calls.Go(func() { responses[i], errs[i] = client.ReleaseAccount(ctx, request) })
+			calls.Go(func() { responses[i], errs[i] = returnAccount(ctx, client, name) })
 		}
 		calls.Wait()
 
@@ -35,6 +35,22 @@ func returnAccounts(ctx context.Context, client cmdutil.AdminClient, names []str
 		}
 	}
 	return failed
+}
+
+// returnAccount returns an account despite a freeze, because an uninstall ends all freezes. The first request approves
+// nothing, because an approval needs the operator role, and bridges of 0.6.0 and earlier do not know this one.
+func returnAccount(ctx context.Context, client cmdutil.AdminClient, name string) (*adminv1.ReleaseAccountResponse,
+	error) {
+	response, err := client.ReleaseAccount(ctx, &adminv1.ReleaseAccountRequest{Name: name})
+	if err == nil {
+		return response, nil
+	}
+	current, getErr := client.GetAccount(ctx, &adminv1.GetAccountRequest{Name: name})
+	if getErr != nil || current.GetAccount().GetFreeze() == nil {
+		return nil, err
+	}
+	return client.ReleaseAccount(ctx, &adminv1.ReleaseAccountRequest{Name: name,
+		Approve: []string{handover.SubjectFreeze}})
 }
 
 func printReturn(out io.Writer, name string, response *adminv1.ReleaseAccountResponse, isPolling bool) {

@@ -79,6 +79,7 @@ In polling mode, Clouddriver writes its own cache, so no step reads or deletes c
 				return removeFromHalyard(c.OutOrStdout(), halyardDir)
 			}
 			if accounts {
+				cmdutil.WarnAboutFreezes(o, c, []string{"*"})
 				return returnAllAccounts(c.Context(), o, c.OutOrStdout())
 			}
 			database, err := uninstall.Open(file, o.Env.Lookup, slog.New(slog.DiscardHandler))
