@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,10 +74,9 @@ func TestDeactivate_WarnsAboutFreeze(t *testing.T) {
 	}
 }
 
-func TestRollback_LeavesAgentWaitingAfterInterruption(t *testing.T) {
-	t.Parallel()
-	f, plugin := newMovedFixture(t)
-	plugin.SetPollResult(clouddriverv1.Polls_RESULT_UNSPECIFIED)
+// interruptRollback starts a rollback, and interrupts it when the list of accounts has each of the fields.
+func (f *armoryFixture) interruptRollback(t *testing.T, fields ...string) {
+	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() {
@@ -88,15 +88,35 @@ func TestRollback_LeavesAgentWaitingAfterInterruption(t *testing.T) {
 		ended <- c.ExecuteContext(ctx)
 	}()
 
-	f.WaitFor("the account waits only for its first poll", func() bool {
+	f.WaitFor(fmt.Sprint("the account has ", fields), func() bool {
 		_, out := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		compact := strings.Join(strings.Fields(out), "")
-		return strings.Contains(compact, `"detailedState":"returning"`) && strings.Contains(compact, `"state":"refused"`)
+		return !slices.ContainsFunc(fields, func(field string) bool { return !strings.Contains(compact, field) })
 	})
 	interrupt()
 	if err := <-ended; err == nil {
 		t.Fatal("the rollback succeeded before the first poll")
 	}
+}
+
+func TestRollback_LeavesAgentWaitingAfterInterruptedSwitch(t *testing.T) {
+	t.Parallel()
+	f, plugin := newMovedFixture(t)
+	resumeReloads := plugin.PauseReloads()
+	f.interruptRollback(t, `"detailedState":"returning"`)
+
+	resumeReloads()
+	f.awaitOutput("account list --state waiting", "prod")
+	f.awaitOutput("adopt", "prod ready")
+	f.Post(applyMigration, allBuiltInAccounts)
+	f.WaitFor("the agent has the account again", f.isServedByAgent)
+}
+
+func TestRollback_LeavesAgentWaitingAfterInterruptedPoll(t *testing.T) {
+	t.Parallel()
+	f, plugin := newMovedFixture(t)
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_UNSPECIFIED)
+	f.interruptRollback(t, `"detailedState":"returning"`, `"state":"refused"`)
 
 	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
 	f.awaitOutput("account list --state waiting", "prod")
@@ -112,6 +132,7 @@ func TestRollback_WarnsAboutFailedPoll(t *testing.T) {
 			f, plugin := newMovedFixture(t)
 			plugin.SetPollResult(clouddriverv1.Polls_RESULT_FAILED)
 			f.expectOutput(0, command, "first poll failed")
+			f.awaitOutput("account show prod", "first poll failed")
 		})
 	}
 }

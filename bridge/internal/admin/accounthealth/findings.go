@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/builtin"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -127,10 +129,12 @@ func (r *Result) waitingFinding() Finding {
 }
 
 func (r *Result) returningFinding() Finding {
-	return r.newMoveFinding(reasoncode.Returning,
-		"the account is returning to the built-in provider. Spinnaker shows the last known state until "+
-			"Clouddriver polls the account",
-		"the built-in provider is taking back "+NamesPlaceholder)
+	text := "the account is returning to the built-in provider. Spinnaker shows the last known state until " +
+		"Clouddriver polls the account"
+	if r.HasFailedPoll {
+		text += ". " + accounts.DescribeFirstPoll(builtin.PollFailed)
+	}
+	return r.newMoveFinding(reasoncode.Returning, text, "the built-in provider is taking back "+NamesPlaceholder)
 }
 
 // problemFinding returns the general finding for the main problem.

@@ -32,6 +32,8 @@ type Observation struct {
 	IsWaitingForArmory bool
 	// ReturningSince is zero unless the account is returning to Clouddriver's built-in provider.
 	ReturningSince time.Time
+	// HasFailedPoll is true if Clouddriver's polls of a returning account have failed so far.
+	HasFailedPoll bool
 	// ReturnedAt is zero unless the account was returned to Clouddriver's built-in provider.
 	ReturnedAt time.Time
 	// HasBuiltIn is true if Clouddriver has a built-in account with the name. It matters only without an agent.

@@ -121,6 +121,7 @@ func (s *Snapshot) Observations(now time.Time) iter.Seq[Observation] {
 			}
 			if ret, isReturning := s.returning[name]; isReturning {
 				o.ReturningSince = time.UnixMilli(ret.Since)
+				o.HasFailedPoll = ret.Outcome == store.ReturnPollFailed
 			}
 			if !o.IsConnected() {
 				o.HasBuiltIn = s.isBuiltIn(name)

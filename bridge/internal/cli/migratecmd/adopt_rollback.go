@@ -38,6 +38,7 @@ func (a *adoptFlags) runRollback(d *migrationClient) error {
 	}
 	if len(all.GetResults()) == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "nothing to roll back: no matching account is currently migrated by \"fairlead adopt\"\n"+
+			`Check the name with "fairlead account list". `+
 			`To return any other account to the built-in provider, run "fairlead account release NAME --yes".`)
 	}
 	return d.printRollbackResults(all)

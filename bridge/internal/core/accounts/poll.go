@@ -98,7 +98,7 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	var returned map[string]int64
 	r.cursor.Recheck(r.unconfirmed.Take())
 	err = r.opts.Store.ApplyChanges(ctx, &r.cursor, func(changes store.Changes) (err error) {
-		returned, err = r.reload(ctx, changes, suspensions.ReturnedAt, writesBefore)
+		returned, err = r.reload(ctx, changes, suspensions, writesBefore)
 		return err
 	})
 	if err != nil {

@@ -26,9 +26,9 @@ type accountDiff struct {
 
 func (d accountDiff) isEmpty() bool { return len(d.outdated)+len(d.removing)+len(d.missing) == 0 }
 
-// reload updates the changed accounts from the database, and lists the returned accounts. returnedBefore and
-// writesBefore are the returned accounts and r.writeSeq when the poll started. The caller must hold r.pollMu.
-func (r *Registry) reload(ctx context.Context, changes store.Changes, returnedBefore map[string]int64,
+// reload updates the changed accounts from the database, and lists the returned accounts. before and
+// writesBefore are the suspensions and r.writeSeq when the poll started. The caller must hold r.pollMu.
+func (r *Registry) reload(ctx context.Context, changes store.Changes, before store.AccountSuspensions,
 	writesBefore uint64) (map[string]int64, error) {
 	requestedAt := time.Now()
 	headers, err := r.opts.Store.ChangedAccounts(ctx, changes)
@@ -37,7 +37,7 @@ func (r *Registry) reload(ctx context.Context, changes store.Changes, returnedBe
 	}
 	diff := r.applyHeaders(changes, headers, requestedAt)
 	if diff.isEmpty() && r.IsComplete() {
-		return returnedBefore, nil
+		return before.ReturnedAt, nil
 	}
 
 	// Read the returned accounts after the accounts, so that a returned account is not mistaken for a removed account.
@@ -52,8 +52,10 @@ func (r *Registry) reload(ctx context.Context, changes store.Changes, returnedBe
 		}
 	}
 	for _, name := range diff.removing {
-		_, isReturned := returned[name] // Agents continue to declare a returned account.
-		if !isReturned && r.hasEntryFrom(name, writesBefore) {
+		// Agents continue to declare an account that was released, or that they wait for.
+		_, isReturned := returned[name]
+		isStillDeclared := isReturned || before.Returns[name].LeavesAgentsWaiting()
+		if !isStillDeclared && r.hasEntryFrom(name, writesBefore) {
 			r.notifyRemovalListener(name)
 		}
 	}

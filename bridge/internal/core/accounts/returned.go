@@ -16,7 +16,7 @@ import (
 // returns the number of deleted rows and whether the account existed.
 func (r *Registry) Return(ctx context.Context, name string) (deleted int, found bool, err error) {
 	deadline := time.Now().Add(returnTimeout)
-	if deleted, found, err = r.ReturnWithoutFirstPoll(ctx, name); err != nil {
+	if deleted, found, err = r.leaveRegistry(ctx, name, store.CauseExplicitReturn); err != nil {
 		return deleted, found, err
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
@@ -24,14 +24,22 @@ func (r *Registry) Return(ctx context.Context, name string) (deleted int, found 
 	return deleted, found, r.AwaitFirstPoll(ctx, name)
 }
 
-// ReturnWithoutFirstPoll is the part of Return that ends when the account has left the registry.
-func (r *Registry) ReturnWithoutFirstPoll(ctx context.Context, name string) (deleted int, found bool, err error) {
+// RollBack returns an account to the built-in provider, and waits until the account has left the registry. The return
+// is stored as a removal, so the account's agent waits for another handover even if the caller is interrupted.
+func (r *Registry) RollBack(ctx context.Context, name string) error {
+	_, _, err := r.leaveRegistry(ctx, name, store.CauseRemoval)
+	return err
+}
+
+// leaveRegistry waits until an account has left the registry. If that needs no return, it releases the account.
+func (r *Registry) leaveRegistry(ctx context.Context, name string, cause store.ReturnCause) (deleted int, found bool,
+	err error) {
 	needsReturn, err := r.needsReturn(ctx, name)
 	if err != nil {
 		return 0, false, err
 	}
 	if needsReturn {
-		return 0, true, r.returnAccount(ctx, name, store.CauseExplicitReturn)
+		return 0, true, r.returnAccount(ctx, name, cause)
 	}
 	if !r.Has(name) { // The account is unknown or already returned. Any cached rows are Clouddriver's.
 		return 0, r.IsReturned(name), nil

@@ -84,6 +84,13 @@ func (r AccountReturn) AwaitsFirstPoll() bool {
 	return r.Phase == PhaseSweeping && expectsPoll
 }
 
+// LeavesAgentsWaiting reports whether a built-in account takes the name of an account in an agent's configuration, and
+// no approval remains.
+func (r AccountReturn) LeavesAgentsWaiting() bool {
+	hasBuiltIn := r.Outcome != "" && r.Outcome != ReturnWithoutBuiltIn
+	return r.Cause == CauseRemoval && hasBuiltIn
+}
+
 // IsUnlisted reports whether the account is in the registry, but not in Clouddriver's list.
 func (r AccountReturn) IsUnlisted() bool {
 	return r.Phase == PhaseSwitching || r.Phase == PhaseDraining

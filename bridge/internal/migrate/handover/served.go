@@ -168,13 +168,13 @@ func (s *Service) addFreezes(ctx context.Context, c *Comparison, name string) er
 }
 
 // Return returns an account from an agent's configuration to the built-in provider, and waits for Clouddriver's
-// first poll. The agent waits for another handover before then, so that an interruption does not leave the account
-// released. Return can be repeated.
+// first poll. The agent then waits for another handover. Return can be repeated.
 func (s *Service) Return(ctx context.Context, name string) error {
-	if _, _, err := s.opts.Registry.ReturnWithoutFirstPoll(ctx, name); err != nil {
+	if err := s.opts.Registry.RollBack(ctx, name); err != nil {
 		return err
 	}
-	// End the approval before the return, or the agent would get the account again.
+
+	// The account may also have been released. Its approval must end first, or the agent would get the account again.
 	if err := s.index.Revoke(ctx, name); err != nil {
 		return err
 	}
