@@ -51,7 +51,8 @@ func (e Exposure) Describe(visible Visibility) string {
 }
 
 // ExposureFix is how to clear an Exposure.
-const ExposureFix = "set the group's accounts to the patterns of the owners that may receive its Secrets"
+const ExposureFix = "set the group's accounts to the patterns of the owners that may receive its Secrets, " +
+	"or exclude the others with except"
 
 // Command returns the command for ExposureFix.
 func (e Exposure) Command() string {
