@@ -218,6 +218,9 @@ func (a *Agent) SetAccounts(now time.Time, served []Served, removed []string) {
 			}
 			acc = newAgentAccount(s.Records, &a.cfg)
 			acc.epoch = a.removedAccountEpochs[name]
+			if replaced := previous[name]; replaced != nil {
+				acc.offeredSettings = replaced.offeredSettings
+			}
 		}
 		delete(previous, name)
 		acc.name, acc.declaration = name, s.Account

@@ -45,10 +45,29 @@ func (a *Agent) accountsToDeclare(replaced map[string]bool) []*linkv1.Account {
 	list := make([]*linkv1.Account, 0, len(a.accountList))
 	for _, acc := range a.accountList {
 		if acc.excludedReason == "" && !replaced[acc.name] {
-			list = append(list, acc.declaration)
+			list = append(list, acc.currentDeclaration())
 		}
 	}
 	return list
+}
+
+// currentDeclaration returns the host program's declaration, with the settings that a waiting account was offered.
+func (acc *agentAccount) currentDeclaration() *linkv1.Account {
+	if acc.offeredSettings == nil {
+		return acc.declaration
+	}
+	declaration := proto.CloneOf(acc.declaration)
+	declaration.Inherited = acc.offeredSettings
+	return declaration
+}
+
+// rememberOfferedSettings declares a waiting account again if its inherited settings are new. settings may be nil.
+func (a *Agent) rememberOfferedSettings(acc *agentAccount, settings *linkv1.Account) {
+	if settings == nil || proto.Equal(acc.currentDeclaration().GetInherited(), settings) {
+		return
+	}
+	acc.offeredSettings = settings
+	a.session.declarationPending = true
 }
 
 // applyDeclarationLimits excludes the accounts that exceed a limit. Dynamic accounts are excluded first, because other
@@ -63,7 +82,7 @@ func (a *Agent) applyDeclarationLimits() {
 			if acc.declaration.GetDynamic() > 0 != dynamic {
 				continue
 			}
-			bytes := DeclaredBytes(acc.declaration)
+			bytes := DeclaredBytes(acc.currentDeclaration())
 			switch {
 			case bytes > maxDeclarationBytes:
 				a.excludeAccount(acc, fmt.Sprintf("the account declaration exceeds the limit of %d bytes",
@@ -107,9 +126,14 @@ func (a *Agent) rejectExcludedAccount(acc *agentAccount) {
 // again, because the bridge does not have it.
 func (a *Agent) includeAccount(acc *agentAccount) {
 	if acc.excludedReason != "" {
-		acc.excludedReason, acc.clusterInfoPending = "", acc.clusterInfo != nil
-		a.session.clusterInfoPending = true
+		acc.excludedReason = ""
+		a.resendClusterInfo(acc)
 	}
+}
+
+func (a *Agent) resendClusterInfo(acc *agentAccount) {
+	acc.clusterInfoPending = acc.clusterInfo != nil
+	a.session.clusterInfoPending = true
 }
 
 // declaredAccount returns the named account if it is declared to the bridge, and nil otherwise. Callers use it to

@@ -175,6 +175,7 @@ func (a *Agent) receiveAccountDecision(v *linkv1.AccountVerdict) {
 		return // The agent no longer declares the account.
 	}
 	if v.GetAccepted() {
+		acc.offeredSettings = nil // The host program declares the inherited settings from now on.
 		policy := v.GetCache()
 		if policy == nil {
 			policy = &linkv1.CachePolicy{} // an older bridge omits the field; use the defaults
@@ -191,6 +192,8 @@ func (a *Agent) receiveAccountDecision(v *linkv1.AccountVerdict) {
 	}
 	// The account will not be attached in this session, so keep the records up to date without filling the outbox.
 	acc.markStandby(a)
+	a.resendClusterInfo(acc) // The bridge may have deleted it with the account.
+	a.rememberOfferedSettings(acc, v.GetInherited())
 	a.emit(Note{What: NoteRefused, Account: acc.name, Reason: v.GetReason(), IsWaiting: v.GetWaiting()})
 }
 

@@ -155,8 +155,8 @@ func (b *Bridge) applyAccountDecision(v *linkv1.AccountVerdict) {
 		return // the agent withdrew the account after the Declare
 	}
 	if acc.hasDecision && acc.accepted == v.GetAccepted() && acc.lastDecision.GetReason() == v.GetReason() {
-		if acc.accepted && !proto.Equal(acc.lastDecision, v) {
-			acc.lastDecision = v // The account is still accepted, but its cache policy or settings changed.
+		if !proto.Equal(acc.lastDecision, v) {
+			acc.lastDecision = v // The result is the same, but the cache policy or the settings have changed.
 			b.sendSession(frame)
 		}
 		return

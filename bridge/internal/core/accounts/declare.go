@@ -145,7 +145,8 @@ func (r *Registry) decideAndStore(ctx context.Context, req request) (Verdict, er
 			return Verdict{}, err
 		}
 	}
-	message := &linkv1.AccountVerdict{Account: name, Reason: reason, Waiting: decided.Outcome == decision.Waiting}
+	message := &linkv1.AccountVerdict{Account: name, Reason: reason, Waiting: decided.Outcome == decision.Waiting,
+		Inherited: decided.Inherited}
 	verdict := Verdict{AccountVerdict: message, Blockers: decided.Blockers, request: req}
 	if reason != "" {
 		basis.verdict = decided

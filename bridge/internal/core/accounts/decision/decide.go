@@ -15,7 +15,7 @@ func Decide(name Name, declaration Declaration, identity Identity) Verdict {
 	d := &decider{name: name, declaration: declaration, identity: identity, accepted: Verdict{Outcome: Accepted}}
 	for _, apply := range rulesFor(declaration.Source) {
 		if verdict := apply(d); verdict != nil {
-			return *verdict
+			return d.withOfferedSettings(*verdict)
 		}
 	}
 	return d.accepted

@@ -141,3 +141,20 @@ func TestDecide_ExplainsConflictWithoutCluster(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestDecide_KeepsSettingsOfWaitingAgentWithoutTheBuiltInAccount(t *testing.T) {
+	settings := &linkv1.Account{Name: "prod", Namespaces: []string{"shop"}, RequiredGroupMembership: []string{"ops"}}
+	template := &linkv1.Account{Name: "prod", UnsetSettings: inheritance.Names()}
+	template.Inherited = &linkv1.Account{DefaultNamespace: "shop"} // The account was rolled back.
+	waiting := Decide(builtInProd(settings, store.Reservation{}), fromAgent(template), Identity{})
+	if waiting.Outcome != Waiting {
+		t.Fatalf("got %+v", waiting)
+	}
+
+	template.Inherited = waiting.Inherited
+	got := Decide(Name{Lookup: &Lookup{}}, fromAgent(template), Identity{}).Account.Declaration
+	isUnrestricted := permission.FromAccount(got).Unrestricted
+	if got.GetDefaultNamespace() != "shop" || len(got.GetNamespaces()) != 1 || isUnrestricted {
+		t.Errorf("the account has lost its settings: {%v}", got)
+	}
+}

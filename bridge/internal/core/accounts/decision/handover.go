@@ -56,6 +56,19 @@ func (d *decider) inheritedSettings() (*linkv1.Account, *Verdict) {
 	return cmp.Or(d.builtInSettings(d.name.Lookup.BuiltIn.Approval.Handover), remembered), nil
 }
 
+// withOfferedSettings adds the inherited settings to the verdict on a waiting agent.
+func (d *decider) withOfferedSettings(verdict Verdict) Verdict {
+	if verdict.Outcome != Waiting || d.accepted.Account == nil {
+		return verdict
+	}
+	offered := proto.CloneOf(d.accepted.Account.Declaration.GetInherited())
+	if offered != nil && offered.GetDefaultNamespace() == "" { // The agent may know it from an earlier handover.
+		offered.DefaultNamespace = d.declaration.Account.GetInherited().GetDefaultNamespace()
+	}
+	verdict.Inherited = offered
+	return verdict
+}
+
 // builtInSettings returns nil if the settings are unknown. Only a comparison can find the default namespace.
 func (d *decider) builtInSettings(h builtin.Handover) *linkv1.Account {
 	if d.name.Lookup.Settings == nil {

@@ -1,6 +1,10 @@
 package decision
 
-import "fmt"
+import (
+	"fmt"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
 
 // Outcome is the kind of a verdict.
 type Outcome string
@@ -72,6 +76,8 @@ type Verdict struct {
 	Reason string
 	// Blockers lists the subjects of the known differences that keep an agent waiting.
 	Blockers []string
+	// Inherited has the settings that a waiting agent repeats, so that they outlast the built-in account. It may be nil.
+	Inherited *linkv1.Account
 	// ExceededLimit is the metric label of the limit that RuleLimit enforces.
 	ExceededLimit string
 

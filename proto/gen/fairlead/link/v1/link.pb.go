@@ -3130,8 +3130,8 @@ type AccountVerdict struct {
 	Cache *CachePolicy `protobuf:"bytes,5,opt,name=cache,proto3" json:"cache,omitempty"`
 	// The account's other settings, from the bridge configuration.
 	Settings *AccountSettings `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
-	// The values of an accepted account's Account.unset_settings. The agent applies them before it runs an operation or
-	// a watch. If this field is unset, the agent keeps the values that it has.
+	// The values of the account's Account.unset_settings. The agent applies them before it runs an operation or a watch.
+	// For a waiting account, it only repeats them. If this field is unset, the agent keeps the values that it has.
 	Inherited *Account `protobuf:"bytes,7,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	// The account is not accepted only because a user has yet to hand it over from the built-in provider.
 	Waiting       bool `protobuf:"varint,8,opt,name=waiting,proto3" json:"waiting,omitempty"`
