@@ -66,7 +66,8 @@ func (p *fixture) path(name string) string { return filepath.Join(p.dir, name) }
 func (p *fixture) writeFile(name, content string) {
 	p.t.Helper()
 	part := p.path(name) + ".part"
-	if err := os.WriteFile(part, []byte(strings.ReplaceAll(content, "DIR", p.dir)), 0o600); err != nil {
+	content = strings.ReplaceAll(content, " DIR/", " "+p.dir+"/") // A random token or certificate can contain DIR.
+	if err := os.WriteFile(part, []byte(content), 0o600); err != nil {
 		p.t.Fatal(err)
 	}
 	if err := os.Rename(part, p.path(name)); err != nil {
