@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -121,6 +122,16 @@ func TestRollback_LeavesAgentWaitingAfterInterruptedPoll(t *testing.T) {
 	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
 	f.awaitOutput("account list --state waiting", "prod")
 	f.expectOutput(0, "adopt --rollback --yes", "prod rolled back")
+}
+
+func TestRollback_NamesAccountThatAdoptHasNotMoved(t *testing.T) {
+	t.Parallel()
+	f, _ := newMovedFixture(t)
+	f.ConnectWaitingAgent("other", bridgetest.MatchingAccount("other"))
+	f.awaitOutput("account list --state connected", "other")
+
+	f.expectOutput(0, "adopt --rollback --yes --accounts prod,other", "prod rolled back",
+		`"fairlead adopt" has not moved other`)
 }
 
 func TestRollback_WarnsAboutFailedPoll(t *testing.T) {

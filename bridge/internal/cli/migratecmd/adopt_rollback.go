@@ -9,10 +9,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/migration"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -41,7 +43,25 @@ func (a *adoptFlags) runRollback(d *migrationClient) error {
 			`Check the name with "fairlead account list". `+
 			`To return any other account to the built-in provider, run "fairlead account release NAME --yes".`)
 	}
+	a.warnAboutSkippedAccounts(d, names)
 	return d.printRollbackResults(all)
+}
+
+// warnAboutSkippedAccounts names the accounts that --accounts lists without a pattern, and that keep their agents.
+func (a *adoptFlags) warnAboutSkippedAccounts(d *migrationClient, adopted []string) {
+	// Without the list, the results still show which accounts were rolled back.
+	response, _ := cmdutil.CallWithShortTimeout(d.cmd.Context(), d.opts, cmdutil.AdminClient.ListAccounts,
+		&adminv1.ListAccountsRequest{})
+	agentStates := []accounthealth.State{accounthealth.StateConnected, accounthealth.StatePaused,
+		accounthealth.StateStale}
+	for _, account := range response.GetAccounts() {
+		name := account.GetName()
+		isSkipped := slices.Contains(a.accountPatterns, name) && !slices.Contains(adopted, name)
+		if isSkipped && slices.Contains(agentStates, accounthealth.StateOf(account)) {
+			cmdutil.Warnf(d.cmd, `"fairlead adopt" has not moved %s, so its agent keeps it; to return it, run `+
+				`"fairlead account release %s --yes"`, name, shell.Quote(name))
+		}
+	}
 }
 
 // rollBackBatches sends a request for each batch, so that it can report progress and no request exceeds a proxy's

@@ -13,6 +13,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+const policyFix = "approve the difference, or remove the value from cache.policies in the bridge configuration"
+
 // compareSettings adds the settings in which an agent's declaration differs from the other owner's account.
 func (c *Comparison) compareSettings(owner Owner, account, declared *linkv1.Account) {
 	for _, change := range inherit.Changes(account, declared) {
@@ -31,6 +33,9 @@ func (c *Comparison) addSetting(owner Owner, change inherit.Change, declared *li
 }
 
 func settingFix(change inherit.Change, declared *linkv1.Account) string {
+	if comesFromPolicy(change, declared) {
+		return policyFix
+	}
 	// With Roles, the chart sets namespaces even if the user does not, so removing them would not help.
 	mayComeFromChart := change.Setting == "namespaces" && change.To != ""
 	if mayComeFromChart && change.From == "" {
@@ -43,6 +48,16 @@ func settingFix(change inherit.Change, declared *linkv1.Account) string {
 		return fmt.Sprintf("remove %s from the agent's account", change.Setting)
 	}
 	return fmt.Sprintf("set %s: %s in the agent's account", change.Setting, change.From)
+}
+
+// comesFromPolicy reports whether a caching policy has changed a value that the account inherits correctly.
+func comesFromPolicy(change inherit.Change, declared *linkv1.Account) bool {
+	policySettings := []string{"onlySpinnakerManaged", "cachingPolicies", "customResources"}
+	if !slices.Contains(policySettings, change.Setting) || !inheritance.IsInheritable(declared, change.Setting) {
+		return false
+	}
+	inherited := declared.GetInherited()
+	return inherited != nil && inherit.Value(inherited, change.Setting) == change.From
 }
 
 // overridingKeys returns the keys of the agent configuration that keep an account from inheriting the wanted value.

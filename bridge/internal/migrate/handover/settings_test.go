@@ -79,6 +79,18 @@ func TestCompare_ShowsOnlyExplicitSettingsAsDifferences(t *testing.T) {
 	}
 }
 
+func TestCompareSettings_NamesPolicyForValueThatAgentLeavesUnset(t *testing.T) {
+	owner := &linkv1.Account{}
+	declared := &linkv1.Account{OnlySpinnakerManaged: true, UnsetSettings: unsetExcept(), Inherited: owner}
+	changes := inherit.Changes(owner, declared)
+	if len(changes) != 1 {
+		t.Fatalf("got %+v", changes)
+	}
+	if fix := settingFix(changes[0], declared); fix != policyFix {
+		t.Errorf("got %q", fix)
+	}
+}
+
 func TestCompareSettings_AsksForValueThatChangedAfterTheMove(t *testing.T) {
 	atMove := &linkv1.Account{Environment: "test"}
 	for _, unset := range [][]string{unsetExcept(), unsetExcept("environment")} {
