@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 const (
@@ -61,6 +62,18 @@ func TestRemoval_WarnsAboutFreeze(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRemoval_WarnsAboutInheritedLimits(t *testing.T) {
+	t.Parallel()
+	f := newArmoryFixture(t)
+	declared := bridgetest.MatchingAccount("prod")
+	declared.UnsetSettings = []string{"permissions"}
+	declared.Inherited = &linkv1.Account{RequiredGroupMembership: []string{"ops"}}
+	f.ConnectWaitingAgent("own", declared)
+	f.awaitOutput("account list --state connected", "prod")
+
+	f.expectOutput(0, "account remove prod --dry-run", "without its inherited permissions and namespaces")
 }
 
 func TestDeactivate_WarnsAboutFreeze(t *testing.T) {

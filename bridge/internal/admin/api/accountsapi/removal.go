@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/admin"
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -52,7 +53,11 @@ func (h *RemovalHandler) PreviewAccountRemoval(ctx context.Context,
 		if err != nil {
 			return nil, respond.Unavailable(err)
 		}
-		impacts[name] = &adminv1.RemovalImpact{Account: name, BuiltIn: builtInEffect(name, hasBuiltIn, hasReport),
+		effect := builtInEffect(name, hasBuiltIn, hasReport)
+		if !hasBuiltIn && decision.HasInheritedLimits(h.Registry.Declaration(name)) {
+			effect.Fix += inheritedLimitsAdvice
+		}
+		impacts[name] = &adminv1.RemovalImpact{Account: name, BuiltIn: effect,
 			Rejection: h.Registry.RemovalRejection(name)}
 		response.Impacts = append(response.Impacts, impacts[name])
 	}

@@ -12,6 +12,9 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
+const inheritedLimitsAdvice = " Uninstall the agent first. If it restarts, it adds the account again without its " +
+	"inherited permissions and namespaces."
+
 func builtInEffect(account string, hasBuiltIn, hasReport bool) *adminv1.RemovalEffect {
 	effect := &adminv1.RemovalEffect{Name: account}
 	switch {
