@@ -45,7 +45,7 @@ type agentAccount struct {
 	createsLogicalRows func(typ string) bool
 	declaration        *linkv1.Account
 	records            Records
-	// offeredSettings are the inherited settings of the last waiting verdict that had any, until the account is accepted.
+	// offeredSettings are the last inherited settings of a waiting verdict, until the account is accepted.
 	offeredSettings *linkv1.Account
 	// excludedReason explains why the account is omitted from the list that the agent declares to the bridge. It is
 	// empty if the account is in that list.
