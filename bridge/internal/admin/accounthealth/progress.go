@@ -27,8 +27,8 @@ const (
 
 // Reservations reports how an account got its name.
 type Reservations interface {
-	// IsApproved reports whether an operator has allowed a handover. By that, a moved account still counts after its
-	// built-in definition is deleted.
+	// IsApproved reports whether an operator has allowed a handover. The approval identifies a moved account after
+	// its built-in definition is deleted.
 	IsApproved(account string) bool
 	// IsContested reports whether an account was accepted before its built-in account was known, and is being removed.
 	IsContested(key store.ReservationKey) bool

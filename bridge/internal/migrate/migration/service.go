@@ -135,7 +135,7 @@ func (s *Service) checkNewName(ctx context.Context, step Step) (reason string, e
 	if _, exists := s.opts.DynamicAccounts.Get(step.Name); exists {
 		return "", nil // An interrupted wave has created it.
 	}
-	if step.Status == Blocked { // The fix for any other problem would be in vain if a group has the name.
+	if step.Status == Blocked { // If a group has the name, fixing any other problem would not help.
 		verdict, err := s.opts.Registry.Decide(ctx, decision.Declaration{Source: decision.FromBuiltIn, Name: step.Name})
 		if verdict.Rule != decision.RuleGroupName {
 			return "", err

@@ -76,7 +76,7 @@ type Verdict struct {
 	Reason string
 	// Blockers lists the subjects of the known differences that keep an agent waiting.
 	Blockers []string
-	// Inherited has the settings that a waiting agent repeats, so that they outlast the built-in account, or nil.
+	// Inherited has the settings for a waiting agent, or nil. The agent keeps them if the built-in account is deleted.
 	Inherited *linkv1.Account
 	// ExceededLimit is the metric label of the limit that RuleLimit enforces.
 	ExceededLimit string
