@@ -20,4 +20,17 @@
 //   - A stage does not start after the rollback of an earlier stage of its pipeline.
 //   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.
 //   - An Apply waits for capacity before it checks the rollout's lease.
+//
+// # Relative targets
+//
+// Targets such as "largest" and "previous" depend on a member's state, which the rollout itself changes, and canaries
+// give members different pasts. The bridge therefore resolves each target once, and rejects a target that has no single
+// safe meaning.
+//   - Package dynamictarget resolves a dynamic target before the plugin plans, because the name is an input of
+//     Clouddriver's operation. It uses the members' versions, and the selection of an unfinished run (history.Rerun).
+//   - For an undo, history.TemplateHistory replaces Clouddriver's plans. It uses the fingerprints in the journal,
+//     because a cluster's revisions cannot show which release failed.
+//
+// A rerun sends the same command to the same object again, instead of skipping finished members. That changes nothing
+// in those members, and still checks their health.
 package deploy

@@ -9,4 +9,7 @@
 //   - A checkpoint is opaque, encrypted and bounded, and is deleted when its task ends.
 //   - A lease without a usable checkpoint is acquired too, so that its task fails instead of running forever.
 //   - A resumed task of a pipeline changes no member until Orca shows that the stage is still running.
+//
+// A checkpoint has the operation's input and plans. Orca's own retry cannot replace it: that retry is off by default,
+// and would plan again from clusters that are partly changed.
 package tasklease

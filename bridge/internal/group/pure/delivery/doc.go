@@ -11,4 +11,9 @@
 //     object removes its blockers.
 //   - A rollback returns an entry to its earlier state. A member that got the change from a sync is then behind.
 //   - A record has no manifests and no messages from clusters, so it is not encrypted.
+//
+// A record is one row for each group, with a byte for each object and member. Rollouts, syncs and rollbacks update it
+// under a row lock, in one transaction with the manifests. The journal cannot serve this purpose, because it expires
+// and is expensive to decode. A gap is what a member has missed of one object. A blocker is a recorded reason not to
+// close that gap automatically, such as a failed attempt.
 package delivery

@@ -18,4 +18,8 @@
 //   - A Change for the Public audience holds only the values of the fields in an allow list.
 //   - The text of a Change is one line without control characters.
 //   - A Report is bounded. Its HasChanges and Incomplete fields also cover the parts that it omits.
+//
+// The comparison takes list keys and writers from managed fields, and normalized values from the API server.
+// Kubernetes' strategic merge cannot undo a change, because it matches ports by number alone and knows no custom kind.
+// Its structured merge would need each cluster's OpenAPI schemas in the bridge.
 package diff

@@ -18,4 +18,18 @@
 //	TemplateHistory   What is the previous release, and which members must an undo return to it?
 //	Rerun             Does a stage with a dynamic target finish an earlier rollout?
 //	Proof             Has the current revision of a workload passed its checks?
+//
+// # Undos
+//
+// TemplateHistory lists a workload's releases from the journal. A template that every member runs without a recorded
+// rollout, such as a hotfix or an expired deploy, is an outside release. The journal cannot show what precedes an
+// outside release, so the revisions on which the members agree decide there. Kubernetes reuses the object of a revision
+// that it returns to, so creation times show which revisions were rolled back.
+//
+// After an automatic rollback, an undo by someone on call means the release that still runs, and an undo by a triggered
+// pipeline means the failed one. The bridge cannot tell them apart, because Orca sends only the caller's own execution
+// ID. Succeeding would leave a bad release in the first case, and going back would withdraw a good release in the
+// second. The undo therefore fails, except in the execution that had the failure. An undo that has stopped the release
+// itself also succeeds. The stop reason of that release names the undo, so this holds after Clouddriver has planned the
+// undo again.
 package history

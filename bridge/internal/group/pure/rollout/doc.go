@@ -43,4 +43,8 @@
 //     is to check the health of all those members again.
 //
 // TestSimulation_KeepsInvariants checks these invariants under random faults, and "make simulate" runs it for longer.
+//
+// Only pods that ran the change prove it, so the preflight makes the first wave with such pods the canary. If an
+// autoscaler removes those pods later, the member is unproven instead of failed. Package scaling distinguishes that
+// scale from a person's.
 package rollout
