@@ -1,23 +1,3 @@
-// Package continuity detects that the database has lost committed writes, as it does when a backup is restored.
-//
-// Nothing inside a database shows that it is a backup. Each bridge process therefore keeps advancing a counter in its
-// own row, and remembers the last committed value: a mark (store.Mark). Agents remember the marks of their bridges, and
-// return them when they connect. A database that lacks a mark has lost writes, and store.LastLoss then reports when
-// that was detected. Package session then repairs the cache, and Repairs reports the progress.
-//
-// The loss is only a failover if every bridge that was running finds all of its decisions, such as rollouts and tokens.
-// Any other loss is a restore, which store.LastRestore reports.
-//
-// Invariants:
-//   - Only its own process advances a counter, and only while the database has all of its decisions. Writes after a
-//     restore therefore cannot hide the restore.
-//   - Marks are encrypted with the key file, so an agent cannot fake a restore. Epochs cannot serve as marks, because
-//     an agent can report any epoch.
-//   - A returned mark is no loss if the database shows that it was in use without that mark's bridge. The agent was
-//     then connected to a copy, and only its own accounts are repaired.
-//   - An agent gets no new mark until the mark that it returned has been checked.
-//   - No session waits for the database. A returned mark is checked before other bridges see the session, and before
-//     store.LastRestore returns.
 package continuity
 
 import (

@@ -21,4 +21,30 @@
 //   - Freezes and operation modes that affect its accounts or groups.
 //   - Tokens and audit records that concern only its accounts.
 //   - The names and versions of bridges, and whether they are degraded.
+//
+// # Security invariants
+//
+// The bridge maintains these invariants, partly in other packages:
+//   - An agent's permissions come from its verified identity, never from what it reports. An operation belongs to one
+//     agent process, whose name is bound to that identity (session.ProcessID).
+//   - A join token is a single-use token, which bridges of every release enforce. One transaction binds it to the
+//     public key of the first agent, and its TTL limits only that step. The agent stores its key before it enrolls, so
+//     replicas share one key.
+//   - A certificate proves when its key enrolled, so a database restore cannot give the token to a later key. A
+//     detected restore expires pending join tokens, because the database may have lost their enrollments.
+//   - Under replaceAfter, an account, its removal and its agent's operations are bound to the agent's key, not to the
+//     shared token. The bridge that holds such a session sends it no kubeconfig, whichever bridge chose the placement
+//     (Identity.OwnAccountsOnly).
+//   - Admin authorization fails closed. Each request has one Visibility, which handlers apply before they paginate or
+//     count.
+//   - Clouddriver authorizes a read by the application of the returned object. A synthesized object therefore has the
+//     real object's application, and only that application's reasons (journal.Record.BelongsTo).
+//   - A team's limits follow its tokens and dynamic accounts, which record that a team created them. For older rows,
+//     package ownership takes that fact from the audit log, and treats anything unproven as an operator's.
+//   - Only a role that covers a group can add a cluster or an agent to it. The check runs when an account changes, not
+//     when the group deploys, so an upgrade or a new group disconnects nothing. An agent can report any cluster, so an
+//     account's owner records whether a manager's agent serves it.
+//   - The CLI reads the admin token with exec and uses a port-forward, so Kubernetes RBAC decides who has access.
+//     "fairlead console" is a local proxy with a one-time link, so the token never reaches the browser.
+//   - A cluster's errors and warnings can quote the request. Code that stores or shows them must use package redact.
 package identity

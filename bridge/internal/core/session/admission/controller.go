@@ -1,10 +1,3 @@
-// Package admission decides whether a bridge accepts another session. It applies the limits on pending sessions, on
-// each identity, on the rate of new sessions, and on the bridge's capacity.
-//
-// Invariants:
-//   - A session has a Ticket from its authentication to its end, and is pending until the Ticket is admitted.
-//   - A session that is rejected for lack of room does not use up the rate limit.
-//   - A bridge evicts only an idle standby replica, and only for an account that has no agent.
 package admission
 
 import (

@@ -1,7 +1,3 @@
-// Package capacity decides how many agents a bridge can hold, and whether the bridges can absorb a failure.
-//
-// The package is pure: it uses no clock, network, goroutines or locks. Limits come from a model instead of the measured
-// heap, so that they are predictable, and so that a rollout never causes a rejection.
 package capacity
 
 import "math"
