@@ -1,8 +1,7 @@
 // Package scan finds Kubernetes accounts in Clouddriver's database and its other account sources, and keeps a dynamic
 // account in sync with each one that matches the configured patterns. Clouddriver is the source of truth, and a scan
 // never changes its accounts. Change notifications from the plugin (HandleAccountChange) only avoid the wait for the
-// next
-// scan.
+// next scan.
 //
 // Invariants:
 //   - Only a complete listing shows that an account is missing. An empty listing deletes only the accounts that

@@ -14,4 +14,11 @@
 //   - The rows that an agent cached are no evidence of a built-in account, even after a database restore.
 //
 // The plugin's reports are stored in fairlead_builtin, and the reservations in fairlead_claim.
+//
+// Each Clouddriver replica reports the properties of its Kubernetes accounts, without credentials. properties.go lists
+// those that an agent inherits. After each reload, a replica also reports whether an agent or the built-in account
+// serves each name, and renews that report every 2 seconds. A move is confirmed when every running replica reports the
+// new owner. A replica counts as stopped after 30 seconds without a report.
+//
+// To move an account and to move it back, the bridge also needs the inspections of package inspect.
 package builtin

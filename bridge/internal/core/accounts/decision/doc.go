@@ -15,4 +15,7 @@
 //   - A replacement gains no permission that the built-in account lacks, unless a user stated that permission.
 //   - An agent gets a built-in account's name only after a comparison has found that the two match.
 //   - Inherited settings are taken at the handover, and stay with the account.
+//
+// The limits of a manager's role on a change of a dynamic account need its kubeconfig, so package dynamic checks them,
+// with the same test for foreign groups.
 package decision

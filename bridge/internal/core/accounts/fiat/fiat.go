@@ -9,6 +9,13 @@
 // Fiat also accepts a list of roles, which this package does not use. Such a sync still reloads every account and
 // application, skips administrators without these roles, and fails with 503 if no user has one. It saves little,
 // because the accounts of a fleet share their roles, and nothing if Fiat's synchronization lock is enabled.
+//
+// A change causes a sync after 5 seconds, and another after a minute in case Clouddriver was slow. So does the start of
+// a bridge, and a Clouddriver that connects without the current accounts. A failed sync is retried at most twice. The
+// limit for added accounts uses the shorter of the last two syncs, so a single slow sync does not extend the wait.
+//
+// A bridge that cannot reach Fiat delegates its sync to a plugin, which has Clouddriver's certificates. The request
+// passes through the database, because the leading bridge may have no plugin. An empty fiat.url disables both routes.
 package fiat
 
 import (

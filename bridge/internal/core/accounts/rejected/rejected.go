@@ -4,6 +4,10 @@
 // Each bridge stores the rejections of its own sessions, and reads the rejections of all bridges. The start time of a
 // rejection is kept for a while after its session ends. The start time therefore does not reset when the agent
 // reconnects, possibly to another bridge, and is rejected again.
+//
+// An agent does not declare an account that it cannot load, and sends a ProblemReport instead. The response lists which
+// of those accounts another agent serves, and a new agent stays unready for them (the agent's startupGate). The same
+// holds for an existing account that the bridge rejects.
 package rejected
 
 import (

@@ -4,7 +4,8 @@
 // An account is vacant if no connected agent caches it. A vacant account is attached only if the database confirms that
 // it is vacant. Any other account is attached only if its epoch has not changed since the plan was computed. A changed
 // epoch means that another bridge acted first, and the session then stays on standby. Bridges therefore need no
-// coordination. If their plans briefly differ, the only cost is an extra attach.
+// coordination. If their plans briefly differ, the only cost is an extra attach, because the fence admits only one
+// replica.
 package assigner
 
 import (

@@ -11,7 +11,7 @@ accounts:
     labels:
       region: "${region}"
     serviceAccount: true
-    # An account that replaces a built-in one inherits every setting that is not here. For new accounts, add:
+    # A moved account inherits every setting that is not here. For new accounts, add:
     # defaultNamespace: default
     # permissions: {READ: [ROLE], WRITE: [ROLE]}
 config:
