@@ -1,12 +1,3 @@
-// Package cachefields decides which fields of a resource an agent sends to Clouddriver's cache.
-//
-// Invariants:
-//   - A reduced resource of a built-in kind has only the fields in Table, whatever its shape. Every path ends in a
-//     scalar, so a field that a later Kubernetes release adds is not sent.
-//   - A reduced custom resource has no known schema, so it keeps every field that custom.go does not name.
-//   - Empty objects and the order of lists are kept, because Clouddriver and the console depend on both.
-//   - A reduced resource has no resourceVersion, so a change to an omitted field does not change its row.
-//   - No Selection has managedFields or a Secret's data.
 package cachefields
 
 import (

@@ -12,4 +12,7 @@
 //
 // New credentials for the same API server create a new transport. Requests use it immediately, and watches on the old
 // transport are closed.
+//
+// An agent has a few goroutines for each account, one for each watched kind and namespace, and a few for its session.
+// Fleet.mu is acquired before session.Session.mu. The rules for locks in the bridge's package core apply to agents too.
 package fleet

@@ -15,6 +15,8 @@ import (
 
 // This file checks that what the agent has read reaches the cache, and reports what does not with the cluster info.
 // It counts checks instead of time, so that a disconnection neither causes nor clears a problem.
+// An account without a problem costs the bridge nothing. The wait for an account's first attach does not count, because
+// bridges queue first syncs on purpose.
 
 const (
 	// ticksPerCacheCheck is the interval of the check, in seconds.

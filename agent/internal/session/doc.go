@@ -21,4 +21,11 @@
 // and lists the others again after a failover (standby.go). Most API servers therefore see only one set of watches.
 //
 // explain_network.go matches gRPC's error texts, so check it when you upgrade gRPC.
+//
+// At startup, the agent connects to one bridge, verifies the pinned CA, exchanges its token for a certificate and
+// declares its accounts. The bridge accepts or rejects each account, returns its kinds, limits and log level, and then
+// attaches it.
+//
+// The record of one resource takes about 300 bytes, for its key, hash and links. link.AgentConfig has the limits of the
+// outboxes.
 package session

@@ -1,22 +1,3 @@
-// Package core is the part of a bridge that does the main job: it runs Clouddriver's commands on agents, and writes the
-// changes that agents report to Clouddriver's cache. It runs without any other directory of the bridge but base.
-//
-// This package only wires its subpackages. Read them in this order:
-//
-//	plugin      the endpoint that Clouddriver's plugin calls (plugin.address)
-//	dispatch    decides whether a name is a single account or belongs to an attached part
-//	operations  routes an operation to a session, on this bridge or on another (peers.address)
-//	session     the endpoint that agents connect to (agents.address)
-//	cache       writes and checks Clouddriver's tables
-//	accounts    the registry of the accounts that agents declare
-//	identity    the certificate authority and enrollment tokens
-//	readiness   whether a workload is ready or has failed
-//	continuity  detects a restored database
-//	config      the settings
-//	store       all SQL
-//
-// Optional parts use the exported components of a Core, and attach to it through the interfaces in extensions.go.
-// tasks.go lists the background loops, and run.go has the order of startup and shutdown.
 package core
 
 import (

@@ -17,4 +17,6 @@
 //   - Passwords and keys never appear in errors or in the report. Files that contain them have mode 0600 and are listed
 //     in .gitignore.
 //   - Applying the output cannot replace an existing encryption key. See keySecretTypePrefix in package detect.
+//
+// Without --apply, the command only writes files, so that users can review and commit the result.
 package install

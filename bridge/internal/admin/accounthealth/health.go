@@ -1,21 +1,3 @@
-// Package accounthealth decides the health and the findings of an account.
-//
-// Evaluate is the only function that does so. The admin API, the status, the doctor, the console and the metrics only
-// filter and aggregate its Result, so they agree. An Observer collects its input. The functions that take an
-// adminv1.Account read a Result back from the API, for the CLI and the console.
-//
-// Health reports whether an account works. ConnectionStatus reports only whether an agent serves it: an account whose
-// credentials are rejected is connected and degraded. An unknown state is never healthy.
-//
-// # Waiting and returning
-//
-// These two states are normal steps of a move. Each has its own Health and one finding of the level "ok", and raises no
-// alert. Programs that were written against 0.6.0 must keep working, which decides where the two words appear:
-//   - The API's state, health and problem_code keep their values, and the new detailed_state has the two states. An
-//     earlier CLI skips "refused" accounts in an uninstall, resumes "paused" ones, and would show an unknown health as
-//     disconnected. "account list --state" accepts the values of all three state and health fields.
-//   - fairlead_bridge_accounts has two more values of its label. The list of problems and the metrics of unhealthy
-//     accounts omit both states, and the API omits a freeze that does not apply. These were wrong results.
 package accounthealth
 
 import (

@@ -1,12 +1,3 @@
-// Package agentupgrade changes the image tag of an agent's Deployment through the agent's own connection. It uses only
-// operations that released agents support.
-//
-// Invariants:
-//   - A Deployment is changed only if it owns a pod that is connected as an agent of the account.
-//   - Kubernetes cannot remove an old pod until the bridge has verified a new one, even if the bridge crashes.
-//   - The state is in an annotation of the Deployment. The database lists those Deployments, so that any bridge can
-//     end an interrupted upgrade.
-//   - Every patch is conditional on the resourceVersion, so only one upgrade owns a Deployment.
 package agentupgrade
 
 import (

@@ -1,11 +1,3 @@
-// Package sidecar keeps a failed bridge from making Clouddriver's pod unready.
-//
-// Kubernetes removes a pod from its Services while any of its containers is not running. The main process of a sidecar
-// is therefore a supervisor, which runs the bridge as a child process and exits only when it is asked to stop. It
-// restarts a bridge that has exited for any reason, and kills one that has stopped responding.
-//
-// Between two attempts, the supervisor reports the failure on the bridge's admin, plugin and metrics ports. It never
-// opens the agents' port, so agents connect to another bridge. It uses no database and no encryption key.
 package sidecar
 
 import (

@@ -2,6 +2,10 @@
 //
 // Readiness never reverts after startup is complete. Problems are the results of the doctor's checks on state in
 // memory, so they are also available while the database is not.
+//
+// Bridges exchange their own problems when they probe each other, because the database may be the problem. A failed
+// probe counts while the other bridge keeps writing heartbeats, or while its address still accepts or refuses
+// connections. Otherwise its pod is gone, which is no problem.
 package status
 
 import (

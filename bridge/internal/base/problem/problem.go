@@ -1,8 +1,3 @@
-// Package problem defines one entry of the list behind "fairlead status", "fairlead doctor", the console and the
-// metrics. It has no dependencies in the bridge, so that any component can report its own problems.
-//
-// A component reports a problem only while it lasts, and only after the time that an ordinary restart takes. Texts
-// never contain secrets.
 package problem
 
 import (

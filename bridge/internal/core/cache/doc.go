@@ -22,4 +22,11 @@
 //
 // Clouddriver trusts its cache, and one malformed row breaks the views of other accounts. The writer therefore stores
 // only manifests that have the expected structure.
+//
+// A transaction takes at least five statements, so the small writes of many active accounts wait to share one
+// (pacing.go).
+//
+// Revisions are random values for a namespace or an application of an account (revision.go). A revision for each
+// workload would save the plugin a comparison of hashes. But every write would pay for it, whether or not anybody has
+// the application open, and older plugins would still need the namespace's revision.
 package cache

@@ -17,4 +17,15 @@
 //
 // An assessment includes the time until a fail-after limit expires, so that the plugin can extend a hold if Orca would
 // sleep through that time. No other package uses CEL.
+//
+// # Outdated statuses
+//
+// A Deployment keeps the condition ProgressDeadlineExceeded after its controller has observed a fix, and a hold sees
+// every version of the object. The agent therefore reports the condition as a cause. Like every cause, it is no older
+// than the stage's change, and it counts only when it is as old as the deadline. Until then, the bridge removes the
+// condition from the object that Clouddriver reads (progress_deadline.go).
+//
+// If a custom resource runs the pod template of another object, an assessment reads the other side of the reference
+// (template_source.go). It does so in both directions, because a stage can contain either object. The check needs no
+// record of the deploy, and is therefore the same for single accounts, rollouts and rollbacks.
 package readiness

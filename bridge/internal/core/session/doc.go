@@ -30,4 +30,8 @@
 //
 // Agents send heartbeats on whole seconds, and the bridge replies in batches, because wakeups dominate the CPU time of
 // an idle bridge. Changed fences reveal lost attaches within ten seconds (fence_check.go).
+//
+// The Service's loops visit only pending accounts (pending.go). The directory, the registry and the sessions add an
+// account when it changes, and a loop keeps it pending while it waits for something, such as a grace period. The
+// assigner plans only the accounts that share agent processes with a pending account (replicas.Graph).
 package session

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// This file writes the change log. docs/design/change-log.md explains the design.
+// This file writes the change log. The package comment explains the design.
 
 // ChangeKind is a kind of state that bridges keep in memory. The values are stored.
 type ChangeKind string

@@ -37,4 +37,49 @@
 //     range.
 //   - Transactions compress bodies with LZ4, unless the server lacks it or default_toast_compression is set.
 //   - A NUL byte in text is replaced in Fairlead's own tables. In a cache row, it rejects that row.
+//
+// # The change log
+//
+// Every bridge keeps the fleet's accounts, sessions, fences and tokens in memory. With 10,000 agents, some agent
+// reconnects between any two polls, so a checksum of a table always differs. Bridges therefore read which keys have
+// changed, and reload only those rows. A transaction adds one entry to fairlead_change:
+//
+//	{"account": ["prod-eu"], "session": ["3f9a01c2b7de", "a41c77e0d913"]}
+//
+// An entry has keys and no values, so neither the order of entries nor a repeated entry matters.
+//
+// Each reader has its own cursor, and calls Store.ApplyChanges every one to three seconds. It gets either keys or
+// everything, and handles both with the same code. Readers share no query: an earlier result would delay a change, and
+// a stalled reader would block revocations. A reader decodes only the entries of its kind.
+//
+// The database assigns an ID before the commit, so entry 8 can appear before entry 7, or entry 7 may never appear. A
+// reader applies 8 immediately, but continues to read from 6 until 7 appears or 8 is a minute old. A shared counter
+// would order the commits, but one frozen bridge could then block every attach and revocation. If IDs increase in
+// steps, as with Galera, every poll reads the last minute of entries. It still applies each entry once.
+//
+// Readers never look below their cursor, so each insert on PostgreSQL also returns the table's highest ID. If its own
+// ID is not higher, the bridge advances the sequence and retries the transaction. A periodic check would miss the
+// revocations between two runs. The audit log and the waves of account moves use the same insert.
+//
+// # An incomplete change log
+//
+// If the log may be incomplete, a reader reloads everything once. For a while, each poll then also computes the table's
+// checksum, and reloads everything if it differs. Changes arrive as fast as usual, but the cost is proportional to the
+// fleet. The checksums last:
+//   - 30 minutes after an entry that was read is gone, because of a restore or of pruning during an outage. A dump
+//     replaces one table at a time, and a random nonce reveals a reused ID.
+//   - 30 minutes after package continuity has detected a restore or a failover, which may have lost no such entry.
+//   - Until a minute after the row of a bridge of 0.5.0 or earlier is gone. Its logged_heartbeat differs from its
+//     heartbeat. A killed bridge's row remains for an hour.
+//   - While the log is missing or unreadable.
+//
+// A reader also reloads everything after a start or ten seconds without a poll, because an older bridge may have run in
+// the meantime. Finally, it compares everything every five minutes. That finds manual edits, commits that took more
+// than a minute, and the writes of an older bridge that started and stopped between two polls. Of the commands, only
+// "fairlead uninstall" changes these tables directly, and it uses the same store.
+//
+// # Migrations
+//
+// A migration waits only briefly for a table's lock, and is retried until it succeeds. A backup therefore delays a new
+// bridge, but not Clouddriver. No migration alters or drops a cats_* table.
 package store

@@ -5,6 +5,10 @@
 //   - A view names only accounts that the user can read now. A rollout or a group is shown whole or not at all.
 //   - A rollout is shown only under the application that started it, and a missed resource only under its own.
 //   - No view contacts a cluster, so open browser tabs add no load to agents.
+//
+// The Deck plugin reads each view as if it were a resource, with GET /manifests/ACCOUNT/APPLICATION/VIEW through Gate.
+// Clouddriver's plugin passes that request on as GetDeckView. A task cannot carry this data: Gate serves tasks without
+// a permission check, and Orca stops copying a task after a cancellation. A dedicated route would need a Gate plugin.
 package deckapi
 
 import (

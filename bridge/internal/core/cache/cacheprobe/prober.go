@@ -1,11 +1,3 @@
-// Package cacheprobe verifies that each Clouddriver can read now what the bridge writes now.
-//
-// The bridge keeps one row, its marker, in a table of Clouddriver's cache, and increases the marker's sequence number
-// periodically. The plugin reads the markers of all bridges through Clouddriver's cache, so any bridge can evaluate
-// any report. A failure ends only with a read of a current marker, and no result counts as a success. In polling mode,
-// the bridge writes nothing, and Clouddriver's cache only has to respond.
-//
-// The same reports cover Clouddriver's task repository and web server, which need no marker.
 package cacheprobe
 
 import (

@@ -1,11 +1,3 @@
-// Package cacherepair repairs the cache after it has lost rows, or the database has lost writes. Each affected account
-// is attached again. The store does not resume an account that needs a repair, so agents of every release compare all
-// row groups. Operations do not depend on an attach, and continue.
-//
-// Invariants:
-//   - The account's fence records that a repair is needed, so the repair survives reconnects and restarts.
-//   - A repair ends only after every row group that can be compared matches the cluster.
-//   - At most maxActiveRepairs repairs start in each repairSlotTimeout, unless earlier ones have ended.
 package cacherepair
 
 import (

@@ -6,7 +6,8 @@
 //
 // The bridge never writes Redis, which has no transaction for a fence and no index for digests, and whose relationships
 // are whole lists that accounts share. Polling mode works as follows instead:
-//   - Accounts have cacheThreads: 1. Agents get a cache policy without kinds, so they need no mode of their own.
+//   - Accounts have cacheThreads: 1. Clouddriver fills its own cache, and its lists reach the agents as operations.
+//     Agents get a cache policy without kinds, so they need no mode of their own.
 //   - Sessions attach as usual, and cache.Discard replaces the writer. The fence records the mode, so that the first
 //     attach in SQL mode compares the whole cache and removes what the polls left.
 //   - Polls cannot crowd out deploys. They have their own limits (plugin/poll.go), and fail immediately without an

@@ -13,4 +13,11 @@
 //   - Container log lines are only returned to the caller.
 //
 // The plugin asks for a hold only after a pending result, and waits outside Clouddriver's request queue.
+//
+// Orca sleeps for 5 to 10 seconds whenever a poll finds a running task, an unstable manifest or a running Job. Holds
+// avoid that sleep without a change in Orca. The plugin allows few holds, because each occupies one of Orca's workers.
+// It does not extend the hold of a single account's task, because Orca acts on no cancellation during a poll.
+//
+// The agent's package diagnosis reports the causes, and package readiness decides with the account's policy. The plugin
+// only makes Clouddriver's status worse, never better.
 package healthcheck

@@ -15,4 +15,18 @@
 //   - If several identities use the same agent name, the identity is appended to the name.
 //   - When the store is full, a session is evicted from the identity that has the most sessions.
 //   - Any agent can inflate a total, so the provided alerts use no totals.
+//
+// # Layouts
+//
+// Every agent sends its metrics as Prometheus text once a minute, and parsing each report would be the largest cost of
+// an idle bridge. The bridge therefore only scans a report for its values and a hash of the rest, which needs no change
+// in agents. A report with timestamps, fractional bucket counts or an error goes to the parser unchanged. A fuzz test
+// compares both paths.
+//
+// A layout keeps no text, and is deleted with its last session. Agents with different versions, kinds or verbs have
+// different layouts. An agent with a unique layout costs one parse for each session and each change of its series.
+//
+// To measure reports and scrapes:
+//
+//	go test ./bridge/internal/core/session/agentmetrics -run '^$' -bench .
 package agentmetrics

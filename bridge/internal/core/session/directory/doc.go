@@ -16,4 +16,27 @@
 //
 // No other package tracks which agents are connected. The directory writes both fairlead_agent and fairlead_session,
 // because 0.1.0 bridges read both.
+//
+// # The cost of a reconnect
+//
+// An agent reconnects every 30 minutes, so a budget of one statement for each cluster and minute allows 30.
+// Authentication and an unchanged declaration use only memory. These counts include the start and the commit of each
+// transaction, and ../reconnect_cost_test.go checks all steps except the last:
+//
+//	End the old session                                    7
+//	Store the new session                                  5
+//	Resume the attach                                      5
+//	Read the new session                                   1 on each bridge
+//	Read the fence                                         1 on each bridge that serves the account
+//	Record the token's use                                 1
+//	Check the agent's database mark and application rows   2 or 3
+//
+// In a large fleet, reconnects share most of these statements: one transaction of nine statements stores up to 100 new
+// and ended sessions. A busy bridge delays an ended session by up to two seconds to share that transaction, but never
+// delays a session that serves an account.
+//
+// An ended session is logged as "ended:ID", so no bridge queries it. It sets the account's last-seen time without a new
+// revision, so no bridge reloads the declaration or the facts. Only a session under 30 seconds old logs its accounts,
+// because every bridge has seen an older session, and notes the end itself. While an older bridge runs, the revision
+// does change. That bridge would otherwise miss the time, and could remove the account too early.
 package directory

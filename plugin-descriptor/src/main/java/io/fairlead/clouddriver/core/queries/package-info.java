@@ -10,5 +10,9 @@
  *   <li>A connection returns to the pool with its original timeout.
  *   <li>A missing table is an empty table, because Clouddriver creates each table for its first row.
  * </ul>
+ *
+ * <p>The plugin's own queries have a network timeout of 30 seconds. So does Clouddriver's query for stored accounts,
+ * because all account changes wait for it. On PostgreSQL, the plugin's transactions also set a {@code lock_timeout} of
+ * 25 seconds, and Clouddriver's queries with a deadline get a query timeout of 25 seconds.
  */
 package io.fairlead.clouddriver.core.queries;

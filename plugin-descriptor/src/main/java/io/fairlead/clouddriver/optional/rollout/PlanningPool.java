@@ -18,6 +18,7 @@ import org.slf4j.MDC;
  * members do not respond therefore cannot block other groups.
  */
 final class PlanningPool {
+  /** All planning in a Clouddriver shares 64 threads and an eighth of the heap. */
   static final PlanningPool SHARED = new PlanningPool(64, Runtime.getRuntime().maxMemory() / 8);
   /** The estimated heap for each character of JSON that Clouddriver parses, copies and encodes. */
   private static final int BYTES_PER_CHARACTER = 16;

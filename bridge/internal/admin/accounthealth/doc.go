@@ -1,0 +1,56 @@
+// Package accounthealth decides the health and the findings of an account.
+//
+// Evaluate is the only function that does so. The admin API, the status, the doctor, the console and the metrics only
+// filter and aggregate its Result, so they agree. An Observer collects its input. The functions that take an
+// adminv1.Account read a Result back from the API, for the CLI and the console.
+//
+// Health reports whether an account works. ConnectionStatus reports only whether an agent serves it: an account whose
+// credentials are rejected is connected and degraded. An unknown state is never healthy.
+//
+// # Waiting and returning
+//
+// These two states are normal steps of a move. Each has its own Health and one finding of the level "ok", and raises no
+// alert. Programs that were written against 0.6.0 must keep working, which decides where the two words appear:
+//   - The API's state, health and problem_code keep their values, and the new detailed_state has the two states. An
+//     earlier CLI skips "refused" accounts in an uninstall, resumes "paused" ones, and would show an unknown health as
+//     disconnected. "account list --state" accepts the values of all three state and health fields.
+//   - fairlead_bridge_accounts has two more values of its label. The list of problems and the metrics of unhealthy
+//     accounts omit both states, and the API omits a freeze that does not apply. These were wrong results.
+//
+// # Decisions
+//
+// Evaluate decides three things in order:
+//   - The state is the first that applies: returning, waiting, paused, connected, stale, released, the state of a
+//     dynamic account, refused.
+//   - The main problem follows from the state's order of precedence among the sources, such as the agent's report, a
+//     rejection and a revoked token.
+//   - The health follows from the state and the source of the main problem. Result.level makes it an error or a
+//     warning.
+//
+// Result.Findings words these decisions, and adds the failed checks of the agent's report. To add a state, give it a
+// case in Observation.state and in the rules that follow it, and add it to the manual's diagram of account states.
+//
+// # Views
+//
+//   - "fairlead account show" and the console's account pages show all findings.
+//   - The doctor lists the findings with a FleetCheck, with one entry for each cause, and at most ten for each reason
+//     code.
+//   - The status and fairlead_bridge_problems have the same entries, without notes. A fleet of three or more accounts
+//     without any agent adds one error.
+//   - fairlead_bridge_accounts_unwell counts each reason in Result.Alerts. A scrape has no Details, so an account that
+//     only failing polls, a repair or a failed assignment degrades raises no FairleadAccountsUnwell.
+//
+// A finding has two check names and two texts, because an account's own view names the condition, such as agent-away,
+// and a list names the check that covers all accounts, such as accounts-work.
+//
+// # Routine reconnects
+//
+// At agents.maximumAge, an agent closes its session and waits a random time of up to 5 seconds. Another bridge sees the
+// next session up to 2 seconds later. At any time, about one account in 600 therefore has no session.
+//
+// For 10 seconds, such an account has the health "reconnecting", although its state is "stale". It is no problem,
+// triggers no alert and gets no notice in Deck. The rule uses only time, so it works with older agents and bridges, and
+// needs no SQL. A degraded account stays degraded for those 10 seconds, so that a removal by pattern skips it too. The
+// price is that a lost agent also counts as reconnecting at first, unless a cause such as a revoked token is known. An
+// agent that reconnects again and again has its own check.
+package accounthealth
