@@ -187,30 +187,41 @@ func undocumentedMetrics(t *testing.T, expression string) (list []string) {
 	return list
 }
 
-func TestAlerts_HaveRunbooksAndDocumentedMetrics(t *testing.T) {
-	index, err := os.ReadFile("../../docs/runbooks/README.md")
+func TestAlerts_UseDocumentedMetrics(t *testing.T) {
+	for _, rule := range loadRules(t) {
+		if missing := undocumentedMetrics(t, rule.Query().String()); len(missing) > 0 {
+			t.Errorf("%s uses undocumented metrics %v", rule.Name(), missing)
+		}
+	}
+}
+
+// Up to 0.6.0, each alert linked to a page of its own. The test that generates the table of problems checks the links
+// of the current rules.
+func TestAlerts_ReleasedLinksLeadToTheirRows(t *testing.T) {
+	table, err := os.ReadFile("../../docs/reference/problems.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, rule := range loadRules(t) {
-		page, err := os.ReadFile(filepath.Join("../../docs/runbooks", rule.Name()+".md"))
+	for _, alert := range strings.Fields(`
+		FairleadAccountsRefused FairleadAccountsUnwell FairleadAccountsWithoutAgent FairleadAgentConfigRefused
+		FairleadAgentCredentials FairleadAgentDisconnected FairleadAgentWatchesDown FairleadAgentsFlapping
+		FairleadAgentsRefused FairleadAgentsTooOld FairleadBridgeDatabaseDown FairleadBridgeNotReady
+		FairleadCacheBehind FairleadCacheDiffers FairleadCertificateExpires FairleadClustersBehind
+		FairleadGroupIncomplete FairleadGroupsBraked FairleadHistoryDropped FairleadItemsRejected FairleadNoBridge
+		FairleadOperationsFailing FairleadPluginNotCalling FairleadPollsFailing FairleadProblem
+		FairleadRollbackIncomplete`) {
+		anchor := strings.ToLower(alert)
+		if !strings.Contains(string(table), `<a id="`+anchor+`">`) {
+			t.Errorf("the table of problems has no row for %s", alert)
+		}
+
+		stub, err := os.ReadFile(filepath.Join("../../docs/runbooks", alert+".md"))
 		if err != nil {
 			t.Error(err)
 			continue
 		}
-		for _, part := range []string{"# " + rule.Name() + "\n", "## Meaning", "## Impact", "## Diagnosis", "## Fix"} {
-			if !strings.Contains(string(page), part) {
-				t.Errorf("runbook of %s has no %q", rule.Name(), part)
-			}
-		}
-		if !strings.Contains(string(index), "| ["+rule.Name()+"]("+rule.Name()+".md) |") {
-			t.Errorf("docs/runbooks/README.md does not list %s", rule.Name())
-		}
-		if url := rule.Annotations().Get("runbook_url"); !strings.HasSuffix(url, "/docs/runbooks/"+rule.Name()+".md") {
-			t.Errorf("%s: runbook_url %q", rule.Name(), url)
-		}
-		if missing := undocumentedMetrics(t, rule.Query().String()); len(missing) > 0 {
-			t.Errorf("%s uses undocumented metrics %v", rule.Name(), missing)
+		if !strings.Contains(string(stub), "](../reference/problems.md#"+anchor+")") {
+			t.Errorf("the runbook of %s does not link to its row", alert)
 		}
 	}
 }

@@ -1,14 +1,3 @@
-// Package doctor diagnoses common installation problems. Each finding states what is wrong, why it matters and how to
-// fix it. Checks change nothing.
-//
-// Each check inspects one field of a Target and is skipped if that field is not set. The same checks therefore work
-// with and without a running bridge. A running bridge provides a Target that includes its connected agents and plugin.
-// If the bridge does not start, the CLI builds a Target from the configuration file.
-//
-// Problems returns the list behind "fairlead status", the console and the metrics. Extend turns that list into the
-// report of "fairlead doctor": it adds entries, and never changes or removes one.
-//
-// Finding and Profile keep their fields and methods, because released function signatures contain them.
 package doctor
 
 import (
