@@ -115,7 +115,7 @@ func (o *importFixture) testAdopt(t *testing.T) {
 		o.rawKubeconfig)})
 	o.awaitServedBy(ctx, t, "runs-program", "kubectl")
 	plan, err := fairlead(ctx, "adopt", "--accounts", "adopt-*,runs-program")
-	want := fmt.Sprintf("%d ready, 0 already migrated, 1 blocked.", len(names))
+	want := fmt.Sprintf("%d ready, 0 already moved, 1 blocked.", len(names))
 	if err == nil || !strings.Contains(plan, want) || !strings.Contains(plan, "runs-program") {
 		t.Fatalf("want %q and exit code 6: %v\n%s", want, err, plan)
 	}
@@ -146,11 +146,11 @@ func (o *importFixture) testAdopt(t *testing.T) {
 		o.awaitServedBy(ctx, t, name, "agent")
 	}
 	if rerunOutput, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*", "--watch", "0s"); err != nil ||
-		!strings.Contains(rerunOutput, fmt.Sprintf("(%d already migrated,", len(names))) {
+		!strings.Contains(rerunOutput, fmt.Sprintf("(%d already moved,", len(names))) {
 		t.Errorf("again: %v\n%s", err, rerunOutput)
 	}
 	rollbackOutput, err := fairlead(ctx, "adopt", "--rollback", "--yes")
-	if err != nil || !strings.Contains(rollbackOutput, fmt.Sprintf("%d of %[1]d accounts rolled back", len(names))) {
+	if err != nil || !strings.Contains(rollbackOutput, fmt.Sprintf("%d of %[1]d accounts moved back", len(names))) {
 		t.Errorf("back: %v\n%s", err, rollbackOutput)
 	}
 	for _, name := range names {

@@ -56,7 +56,7 @@ func TestBuiltInAccounts_KeepTheirCluster(t *testing.T) {
 				o.awaitOutput(ctx, t, "does not match built-in account", "account", "show", name)
 				o.expectDeployTo(ctx, t, name, 0)
 
-				o.awaitOutput(ctx, t, "can now replace", "account", "allow-replacement", name)
+				o.awaitOutput(ctx, t, "will move as soon as", "account", "allow-replacement", name)
 				o.awaitOutput(ctx, t, "access to every user", "account", "show", name)
 				o.expectDeployTo(ctx, t, name, 0)
 			}
@@ -65,7 +65,7 @@ func TestBuiltInAccounts_KeepTheirCluster(t *testing.T) {
 				o.awaitOutput(ctx, t, "the agent uses another cluster", "adopt", "--accounts", name)
 				o.expectDeployTo(ctx, t, name, 0)
 
-				o.awaitOutput(ctx, t, "can now replace", "account", "allow-replacement", name, "--approve",
+				o.awaitOutput(ctx, t, "will move as soon as", "account", "allow-replacement", name, "--approve",
 					"cluster,defaultNamespace")
 				o.awaitServedBy(ctx, t, name, "agent")
 				o.expectDeployTo(ctx, t, name, 1)

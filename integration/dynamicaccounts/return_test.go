@@ -37,7 +37,7 @@ func returnCases() []returnCase {
 		{"removed", 2, false, "account remove removed --yes", confirmedOutput},
 		{"deactivated", 2, true, "account deactivate deactivated", confirmedOutput},
 		{"deleted", 1, true, "account remove deleted --yes", confirmedOutput},
-		{"rolled-back", 1, true, "adopt --rollback --yes --accounts rolled-back", "rolled back  -"},
+		{"rolled-back", 1, true, "adopt --rollback --yes --accounts rolled-back", "moved back  -"},
 	}
 }
 

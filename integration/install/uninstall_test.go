@@ -39,7 +39,9 @@ func (x *fixture) testUninstall(t *testing.T, pod *spinnakerPod) {
 	}
 	code, out := pod.runCLI(t, "uninstall", "--accounts", "--yes", "--bridge", pod.bridge.Admin, "--token-file",
 		pod.bridge.AdminTokenFile)
-	if code != 0 || !strings.Contains(out, "Released account "+account+" (") {
+	isMovedBack := strings.Contains(out, "Moved account "+account+" back (")
+	isRemoved := strings.Contains(out, "Removed account "+account+" (")
+	if code != 0 || (!isMovedBack && !isRemoved) {
 		t.Errorf("--accounts exited with %d: %s", code, out)
 	}
 	if code, out := pod.runCLI(t, "uninstall", "--tables", "--yes"); code != 1 ||

@@ -9,8 +9,10 @@ const ProgressDeadlineExceeded = "ProgressDeadlineExceeded"
 const DefaultProgressDeadlineSeconds = 600
 
 const (
-	reasonGenerationNotObserved = "the controller has not observed the latest generation"
-	strategyOnDelete            = "OnDelete"
+	// reasonGenerationNotObserved names the component, because nothing else reports a controller manager that hangs.
+	reasonGenerationNotObserved = "the controller has not observed the latest generation; " +
+		"if this persists, check kube-controller-manager"
+	strategyOnDelete = "OnDelete"
 )
 
 func checkDeployment(w *workload) Status {

@@ -124,22 +124,22 @@ func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
 	a := newAdoptFixture(t)
 	const apply = "adopt --apply --accounts own-* --wave 50% --watch 0s --wait 0s"
 	interruptedOut := a.runUntilInterrupt(adminv1connect.AdminServiceListOperationsProcedure, apply)
-	if !strings.Contains(interruptedOut, "2 accounts migrated but not yet verified: own-1, own-2.") {
+	if !strings.Contains(interruptedOut, "2 accounts moved but not yet verified: own-1, own-2.") {
 		t.Errorf("unexpected output after Ctrl-C:\n%s", interruptedOut)
 	}
 
 	// The wave became unhealthy during the interruption, so no further wave starts.
 	a.update(func() { a.uncachedAccount = "own-2" })
-	a.expectOutput(cmdutil.ExitFailed, apply, "0 of 2 accounts migrated", "1 of 2 accounts are not usable",
+	a.expectOutput(cmdutil.ExitFailed, apply, "0 of 2 accounts moved", "1 of 2 accounts are not usable",
 		"own-2 is not fully cached yet",
 		"--rollback --yes --accounts own-2", "fairlead adopt --rollback --yes --accounts 'own-*'")
-	a.expectOutput(0, "adopt --accounts own-*", "own-1 migrated in Clouddriver's configuration migrated in wave 1",
-		"2 ready, 2 already migrated", "fairlead adopt --apply --accounts 'own-*'")
+	a.expectOutput(0, "adopt --accounts own-*", "own-1 moved in Clouddriver's configuration moved in wave 1",
+		"2 ready, 2 already moved", "fairlead adopt --apply --accounts 'own-*'")
 
 	// The wave percentage still refers to all accounts.
 	a.expectOutput(0, "account deactivate own-2 --wait 0s")
-	a.expectOutput(0, apply, "1 account already migrated and usable", "2 of 2 migrated: 2 accounts usable after",
-		"2 of 2 accounts migrated", "1 account deactivated and served by Clouddriver: own-2.")
+	a.expectOutput(0, apply, "1 account already moved and usable", "2 of 2 moved: 2 accounts usable after",
+		"2 of 2 accounts moved", "1 account deactivated and served by Clouddriver: own-2.")
 
 	// The last wave is verified even if nothing remains to migrate.
 	a.update(func() { a.uncachedAccount = "own-4" })
@@ -158,7 +158,7 @@ func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
 	a.db.Exec(t, "INSERT INTO fairlead_wave (actor, patterns, created) VALUES "+
 		strings.Repeat(`,('somebody', '["x"]', 1)`, 250)[1:])
 	a.runUntilInterrupt(adminv1connect.AdminServiceRollbackMigrationProcedure, "adopt --rollback --yes")
-	a.expectOutput(0, "adopt --rollback --yes", "own-1 rolled back", "4 of 4 accounts rolled back")
-	a.expectOutput(cmdutil.ExitNotFound, "adopt --rollback --yes", "nothing to roll back")
-	a.expectOutput(0, "adopt", "4 ready, 0 already migrated")
+	a.expectOutput(0, "adopt --rollback --yes", "own-1 moved back", "4 of 4 accounts moved back")
+	a.expectOutput(cmdutil.ExitNotFound, "adopt --rollback --yes", "nothing to move back")
+	a.expectOutput(0, "adopt", "4 ready, 0 already moved")
 }

@@ -21,7 +21,7 @@ func TestAdopt_PlansEachClouddriverAccount(t *testing.T) {
 	f.connectAgent("eu")
 
 	f.expectOutput(cmdutil.ExitCheckFailed, "adopt", "own-1 ready in Clouddriver's configuration dynamic, any zone",
-		"3 ready, 0 already migrated, 3 blocked.", "2 blocked (own-exec, own-exec-2):",
+		"3 ready, 0 already moved, 3 blocked.", "2 blocked (own-exec, own-exec-2):",
 		"1 blocked (own-file): kubeconfigFile:")
 	f.expectOutput(0, "adopt --accounts own-1 -o json", `"verdict": "ready"`)
 	f.expectOutput(0, "adopt --accounts nobody", "No matching accounts found", `matches "nobody"`)

@@ -123,7 +123,7 @@ func TestHandover_AdoptWaitsForClouddriverAndReturns(t *testing.T) {
 		t.Errorf("the move is not confirmed: %s", out)
 	}
 
-	f.expectOutput(0, "adopt --rollback --yes", "prod rolled back")
+	f.expectOutput(0, "adopt --rollback --yes", "prod moved back")
 	f.awaitOutput("adopt", "prod ready")
 	if f.isServedByAgent() {
 		t.Error("the agent serves the account after the rollback")
@@ -189,7 +189,7 @@ func TestHandover_ComparesHundredAccounts(t *testing.T) {
 	f.StartFakePlugin(accounts...)
 	f.connectAgent("eu")
 	f.awaitOutput("adopt --accounts own-0", "1 ready")
-	f.expectOutput(cmdutil.ExitCheckFailed, "adopt", "99 ready, 0 already migrated, 1 blocked.",
+	f.expectOutput(cmdutil.ExitCheckFailed, "adopt", "99 ready, 0 already moved, 1 blocked.",
 		"own-57: environment:", "100 of 100 accounts compared.")
 }
 
@@ -214,7 +214,7 @@ func TestHandover_AdoptWithoutOperatorRoleIsDenied(t *testing.T) {
 	f.awaitOutput("adopt", "prod ready")
 
 	out := f.expectOutput(cmdutil.ExitDenied, "adopt --apply --accounts prod"+f.managerFlag(), "an operator's token")
-	if strings.Contains(out, "To roll back") || strings.Contains(out, "to resume") {
+	if strings.Contains(out, "To move back") || strings.Contains(out, "to resume") {
 		t.Errorf("the command offers to roll back or resume, although nothing has moved:\n%s", out)
 	}
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,6 +9,25 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 )
+
+// rootExample takes the core commands in order.
+const rootExample = `  # Add the plugin and the bridge to Spinnaker
+  fairlead install --registry registry.example.com/fairlead --base ../spinnaker-kustomize \
+    --output-dir ../fairlead-install --agent-address bridges.example.com --apply
+
+  # Install an agent in the cluster of the account "prod"
+  fairlead agent join --account prod --enroll-within 1h --export | kubectl --context prod apply -f -
+
+  # Compare the agent with the built-in account, and then move the account
+  fairlead adopt --accounts prod
+  fairlead adopt --apply --accounts prod
+
+  # Check the installation and the account
+  fairlead status
+  fairlead account show prod`
+
+// coreGroupID is the group of the top-level commands that only the list of core commands shows.
+const coreGroupID = "core"
 
 const exitCodesHelp = `Exit codes:
   0    Success
@@ -27,7 +45,12 @@ Exit code 6 is used by "doctor", "config check", "upgrade check", "adopt" and
 Like "kubectl diff", "diff" and "group drift" exit with 1 only if they find differences. They exit
 with 6 if they fail or cannot compare everything.`
 
-const connectingHelp = `The CLI reaches a bridge in the first of these ways that applies:
+const connectingHelp = `Most commands call the admin API of a bridge. By default, the CLI finds the bridge's
+pod with your kubeconfig, reads the admin token from the pod, and connects through the Kubernetes
+API server. Use --context and --namespace to select an installation, or "fairlead login URL" for
+single sign-on.
+
+The CLI reaches a bridge in the first of these ways that applies:
 
   1. --bridge: connect to that URL.
   2. --context, --namespace, --kubeconfig or a --bridge-* flag: find the bridge's pod.
@@ -55,28 +78,31 @@ bridge with --bridge-namespace, --bridge-context and --bridge-kubeconfig.`
 const globalFlagsSummary = `  -o, --output string   table, wide, json or yaml; most list commands also support "name"
   Run "fairlead help connecting" for the flags that select a cluster, a bridge or a token.`
 
+// describeCoreCommands lists the commands of the default path in the order of their use. Cobra's own lists are
+// alphabetical, and cannot contain a subcommand.
+func describeCoreCommands(root *cobra.Command) string {
+	summaries := map[string]string{}
+	walkCommands(root, func(c *cobra.Command) { summaries[c.CommandPath()] = c.Short })
+
+	lines := []string{"Core Commands:"}
+	for _, name := range []string{"install", "agent join", "adopt", "status", "account show"} {
+		lines = append(lines, fmt.Sprintf("  %-14s %s", name, summaries[root.Name()+" "+name]))
+	}
+	return strings.Join(lines, "\n")
+}
+
 // configureHelp groups the top-level commands by purpose, adds the help topics and wraps flag descriptions.
 func configureHelp(root *cobra.Command) {
-	for _, group := range []struct {
-		id, title string
-		commands  []string
-	}{
-		{"clusters", "Cluster Commands:", []string{"account", "agent", "application", "console", "group", "search"}},
-		{"deploy", "Deployment Commands:", []string{"diff", "freeze", "unfreeze", "kubectl", "operations"}},
-		{"troubleshoot", "Troubleshooting Commands:", []string{"status", "doctor", "log-level", "support-bundle"}},
-		{"security", "Security Commands:",
-			[]string{"login", "logout", "whoami", "token", "ca", "key", "plugin", "audit", "receipt"}},
-		{"install", "Installation Commands:",
-			[]string{"install", "adopt", "migrate", "config", "upgrade", "uninstall"}},
-		{"other", "Other Commands:", []string{"version"}},
-	} {
-		root.AddGroup(&cobra.Group{ID: group.id, Title: group.title})
-		for _, c := range root.Commands() {
-			if slices.Contains(group.commands, c.Name()) {
-				c.GroupID = group.id
-			}
-		}
-	}
+	root.Long = root.Short + ".\n\n" + describeCoreCommands(root)
+	cmdutil.GroupCommands(root, coreGroupID, "", "install", "adopt", "status")
+	cmdutil.GroupCommands(root, "clusters", "Cluster Commands:", "account", "agent", "application", "console", "search")
+	cmdutil.GroupCommands(root, "deploy", "Deployment Commands:", "diff", "freeze", "unfreeze", "kubectl", "operations")
+	cmdutil.GroupCommands(root, "troubleshoot", "Troubleshooting Commands:", "doctor", "log-level", "support-bundle")
+	cmdutil.GroupCommands(root, "security", "Security Commands:",
+		"login", "logout", "whoami", "token", "ca", "key", "plugin", "audit", "receipt")
+	cmdutil.GroupCommands(root, "maintenance", "Maintenance Commands:", "migrate", "config", "upgrade", "uninstall")
+	cmdutil.GroupCommands(root, "groups", "Group Commands (optional):", "group")
+	cmdutil.GroupCommands(root, "other", "Other Commands:", "version")
 	root.SetHelpCommandGroupID("other")
 	root.SetCompletionCommandGroupID("other")
 	root.InitDefaultHelpCmd()
@@ -89,6 +115,7 @@ func configureHelp(root *cobra.Command) {
 	root.AddCommand(&cobra.Command{Use: "connecting", Short: "Show how the CLI finds a bridge",
 		Long: connectingHelp + "\n\nGlobal Flags:\n" + root.PersistentFlags().FlagUsagesWrapped(output.MaxWidth)})
 	root.SetUsageTemplate(strings.NewReplacer(
+		"{{range $group := .Groups}}", `{{range $group := .Groups}}{{if eq .ID "`+coreGroupID+`"}}{{continue}}{{end}}`,
 		"{{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}", globalFlagsSummary,
 		".FlagUsages ", fmt.Sprintf(".FlagUsagesWrapped %d ", output.MaxWidth),
 	).Replace(root.UsageTemplate()))

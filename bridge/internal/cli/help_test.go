@@ -118,7 +118,7 @@ func TestHelp_GroupsCommandsAndHidesOldNames(t *testing.T) {
 	expectOutput(t, "--help", 0, "Cluster Commands: account", "fairlead exit-codes")
 	for args, unwanted := range map[string][]string{
 		"":            {"Exit codes:", "Additional Commands"},
-		"account":     {"evict", "\n  delete"},
+		"account":     {"evict", "\n  delete", "Additional Commands"},
 		"group":       {"release"},
 		"group reset": {"--bridge-pod"},
 		"group set":   {"--settle", "absent", "--maximum-failures"},
@@ -130,6 +130,41 @@ func TestHelp_GroupsCommandsAndHidesOldNames(t *testing.T) {
 				t.Errorf("fairlead %s --help contains %q", args, text)
 			}
 		}
+	}
+}
+
+func TestHelp_StartsWithTheDefaultPath(t *testing.T) {
+	t.Parallel()
+	rest, _ := runCLI(t, "--help")
+	for _, want := range []string{
+		"Core Commands:", "\n  install ", "\n  agent join ", "\n  adopt ", "\n  status ", "\n  account show ",
+		"Examples:", "fairlead install", "fairlead agent join", "fairlead adopt", "fairlead status",
+		"fairlead account show", "Cluster Commands:", "Group Commands (optional):\n  group ",
+	} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			t.Fatalf("%q is missing from the help, or out of order", want)
+		}
+	}
+}
+
+func TestHelp_OverlappingCommandsReferToTheDocumentedOne(t *testing.T) {
+	t.Parallel()
+	for command, documented := range map[string]string{
+		"account add":               "agent join",
+		"account allow-replacement": "adopt --apply",
+		"account deactivate":        "adopt --rollback",
+		"account delete":            "account remove",
+		"account evict":             "account remove",
+		"account release":           "adopt --rollback",
+		"account remove":            "adopt --rollback",
+		"ca replace":                "ca activate",
+		"doctor":                    "status",
+		"group release":             "group reset",
+		"group set":                 "group create",
+		"token create":              "agent join",
+	} {
+		expectOutput(t, command+" --help", 0, `"fairlead `+documented+`"`)
 	}
 }
 

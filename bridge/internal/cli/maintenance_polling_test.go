@@ -159,7 +159,7 @@ func TestMaintenance_InPollingMode(t *testing.T) {
 		b := useBridgeInMode(t, d.DSN, config.CacheModePolling)
 		addCachedAccount(t, d, "prod")
 		waitForAccountInList(t, b, "prod")
-		expectOutput(t, "uninstall --accounts --yes", 0, "Released account prod.", "In Redis, these are the keys",
+		expectOutput(t, "uninstall --accounts --yes", 0, "Removed account prod.", "In Redis, these are the keys",
 			"FAIRLEAD_CACHE_MODE=polling fairlead uninstall --tables")
 		must.NoError(t, b.Stop())
 		addCachedAccount(t, d, "late")

@@ -123,7 +123,7 @@ spec:
 		waitForAccountInList(t, b, "prod")
 		expectOutput(t, "uninstall --check", exitDataRemains, "account prod, in Clouddriver's cache: pod")
 		expectOutput(t, "uninstall --tables --yes", 1, "bridges are still using this database")
-		expectOutput(t, "uninstall --accounts --yes", 0, "Released account prod (1 cache rows deleted)")
+		expectOutput(t, "uninstall --accounts --yes", 0, "Removed account prod (1 cache rows deleted)")
 		must.NoError(t, b.Stop())
 		addCachedAccount(t, d, "late")
 		d.Exec(t, "CREATE TABLE accounts (id text PRIMARY KEY, type text, body jsonb)")

@@ -9,13 +9,13 @@ import (
 )
 
 // expectMovingAccount checks that prod has the state in every view, and that nothing warns about the account.
-func (f *armoryFixture) expectMovingAccount(label string) {
+func (f *armoryFixture) expectMovingAccount(label, progress string) {
 	f.t.Helper()
 	state := strings.ToLower(label)
 	f.awaitOutput("account show prod", "HEALTH "+label)
 	outputs := f.expectOutput(0, "account show prod", "CONNECTION "+label, "ok "+state) +
 		f.expectOutput(0, "account list --state "+state, "prod "+label+" "+label) +
-		f.expectOutput(0, "status", "PROBLEMS none", label+" 1 (prod)", "0 of 1 moved", "1 "+state)
+		f.expectOutput(0, "status", "PROBLEMS none", label+" 1 (prod)", "0 of 1 moved", progress)
 	for _, word := range []string{"frozen", "Paused", "account resume", "rejected"} {
 		if strings.Contains(outputs, word) {
 			f.t.Errorf("the output for a %s account contains %q:\n%s", state, word, outputs)
@@ -36,7 +36,7 @@ func TestMoveStates_AreNoProblem(t *testing.T) {
 	f, plugin := newHandoverFixture(t)
 	f.ConnectWaitingAgent("own", matchingProd())
 	f.expectOutput(0, "freeze prod --for 1h --reason sale")
-	f.expectMovingAccount("Waiting")
+	f.expectMovingAccount("Waiting", "1 waiting")
 	f.awaitOutput("doctor --all", "the built-in provider still serves prod")
 	f.expectOutput(0, "account list --state degraded -o json", `"health": "degraded"`, `"state": "refused"`,
 		`"detailedState": "waiting"`)
@@ -51,14 +51,14 @@ func TestMoveStates_AreNoProblem(t *testing.T) {
 		out, _ := f.run("adopt --rollback --yes")
 		rolledBack <- out
 	}()
-	f.expectMovingAccount("Returning")
+	f.expectMovingAccount("Returning", "1 moving back")
 	f.expectOutput(cmdutil.ExitNotFound, "account resume *", "no paused or released account matches")
-	f.expectOutput(cmdutil.ExitFailed, "account resync prod", "is returning")
+	f.expectOutput(cmdutil.ExitFailed, "account resync prod", "is moving back")
 	resume()
-	if out := <-rolledBack; !strings.Contains(out, "1 of 1 accounts rolled back") {
+	if out := <-rolledBack; !strings.Contains(out, "1 of 1 accounts moved back") {
 		t.Fatal(out)
 	}
-	f.expectMovingAccount("Waiting")
+	f.expectMovingAccount("Waiting", "1 waiting")
 }
 
 func TestMoveProgress_ShowsTeamOnlyItsAccounts(t *testing.T) {

@@ -91,8 +91,8 @@ func TestPollingMode_AdoptWaitsForAPIServerInsteadOfCache(t *testing.T) {
 		agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{
 			Facts: &linkv1.Facts{Account: name, ServerVersion: "v1.34.2"}}})
 	}
-	f.expectOutput(0, apply+"1m", "2 accounts already migrated and usable")
-	f.expectOutput(0, "adopt --rollback --yes", "2 of 2 accounts rolled back")
+	f.expectOutput(0, apply+"1m", "2 accounts already moved and usable")
+	f.expectOutput(0, "adopt --rollback --yes", "2 of 2 accounts moved back")
 }
 
 func TestPollingMode_MigratesFromArmory(t *testing.T) {

@@ -16,7 +16,8 @@ import (
 func TestReference_MatchesHelp(t *testing.T) {
 	t.Parallel()
 	var index, sections strings.Builder
-	walkCommands(newRootCommand(&cmdutil.Options{}), func(c *cobra.Command) {
+	root := newRootCommand(&cmdutil.Options{})
+	walkCommands(root, func(c *cobra.Command) {
 		if c.Hidden || !c.HasParent() || c.Name() == "help" {
 			return
 		}
@@ -37,7 +38,9 @@ func TestReference_MatchesHelp(t *testing.T) {
 		}
 		sections.WriteString("```\n")
 	})
-	generated.Check(t, "../../../docs/reference/cli.md", "# CLI\n\nThis page is generated from the help of each "+
-		"command. See also [Set up the CLI](../administer/cli.md).\n\n| Command | Description |\n|---|---|\n"+
-		index.String()+sections.String(), *update)
+	introduction := "# CLI\n\nThis page is generated from the help of each command. See also " +
+		"[how the CLI finds a bridge](#fairlead-help-connecting).\n\n" +
+		"```text\n" + describeCoreCommands(root) + "\n\nExamples:\n" + root.Example + "\n```\n\n"
+	generated.Check(t, "../../../docs/reference/cli.md",
+		introduction+"| Command | Description |\n|---|---|\n"+index.String()+sections.String(), *update)
 }

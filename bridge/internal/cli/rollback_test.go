@@ -134,7 +134,7 @@ func TestRollback_LeavesAgentWaitingAfterInterruptedPoll(t *testing.T) {
 
 	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
 	f.awaitOutput("account list --state waiting", "prod")
-	f.expectOutput(0, "adopt --rollback --yes", "prod rolled back")
+	f.expectOutput(0, "adopt --rollback --yes", "prod moved back")
 }
 
 func TestRollback_NamesAccountThatAdoptHasNotMoved(t *testing.T) {
@@ -143,7 +143,7 @@ func TestRollback_NamesAccountThatAdoptHasNotMoved(t *testing.T) {
 	f.ConnectWaitingAgent("other", bridgetest.MatchingAccount("other"))
 	f.awaitOutput("account list --state connected", "other")
 
-	f.expectOutput(0, "adopt --rollback --yes --accounts prod,other", "prod rolled back",
+	f.expectOutput(0, "adopt --rollback --yes --accounts prod,other", "prod moved back",
 		`"fairlead adopt" has not moved other`)
 }
 
@@ -204,7 +204,7 @@ func TestRollback_SwitchesNextBatchBeforeFirstPolls(t *testing.T) {
 	}
 
 	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
-	if out := <-result; !strings.Contains(out, "16 of 16 accounts rolled back") {
+	if out := <-result; !strings.Contains(out, "16 of 16 accounts moved back") {
 		t.Errorf("got %s", out)
 	}
 }

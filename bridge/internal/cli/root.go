@@ -42,19 +42,10 @@ import (
 
 func newRootCommand(o *cmdutil.Options) *cobra.Command {
 	root := &cobra.Command{
-		Use:     "fairlead",
-		Short:   "Manage Fairlead's bridges, agents, and accounts",
-		Version: bridge.Version(),
-		Long: `Manage Fairlead's bridges, agents, and accounts.
-
-Most commands call the admin API of a bridge. The CLI finds the bridge's pod with your kubeconfig,
-reads the admin token from the pod, and connects through the Kubernetes API server. Use --context
-and --namespace to select an installation, or "fairlead login URL" for single sign-on. Run
-"fairlead help connecting" for the other options.`,
-		Example: `  fairlead status
-  fairlead --context staging --namespace spinnaker doctor
-  fairlead agent join --account prod-eu --enroll-within 1h
-  fairlead account list --state degraded,disconnected`,
+		Use:           "fairlead",
+		Short:         "Manage Fairlead's bridges, agents, and accounts",
+		Version:       bridge.Version(),
+		Example:       rootExample,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}

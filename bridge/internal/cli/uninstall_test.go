@@ -64,8 +64,8 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 		"table fairlead_account", "table fairlead_schema")
 	run("uninstall --tables --yes", 1, "bridges are still using this database (test-bridge)")
 
-	run("uninstall --accounts --yes", 0, "Released account prod (2 cache rows deleted)", "Released 1 account.")
-	run("uninstall --accounts --yes", 0, "Released 0 accounts.")
+	run("uninstall --accounts --yes", 0, "Removed account prod (2 cache rows deleted)", "or removed 1 account.")
+	run("uninstall --accounts --yes", 0, "Moved back or removed 0 accounts.")
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@
       }
 
 - name: Deployment/no-status
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: Deployment
@@ -28,7 +28,7 @@
     spec: {replicas: 2}
 
 - name: Deployment/empty-status
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: Deployment
@@ -37,7 +37,7 @@
     status: {}
 
 - name: Deployment/old-generation
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: Deployment
@@ -46,7 +46,7 @@
     status: {observedGeneration: 1, replicas: 2, updatedReplicas: 2, readyReplicas: 2, availableReplicas: 2}
 
 - name: Deployment/observed-generation-ahead
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: Deployment
@@ -127,7 +127,7 @@
       }
 
 - name: Deployment/deadline-of-old-generation
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: Deployment
@@ -212,7 +212,7 @@
     status: {observedGeneration: 2, replicas: 2, fullyLabeledReplicas: 2, readyReplicas: 2, availableReplicas: 2}
 
 - name: ReplicaSet/no-status
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: ReplicaSet
@@ -220,7 +220,7 @@
     spec: {replicas: 2}
 
 - name: ReplicaSet/old-generation
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: ReplicaSet
@@ -308,7 +308,7 @@
       }
 
 - name: StatefulSet/no-status
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: StatefulSet
@@ -316,7 +316,7 @@
     spec: {replicas: 3, updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}}
 
 - name: StatefulSet/old-generation
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: StatefulSet
@@ -484,7 +484,7 @@
       }
 
 - name: StatefulSet/on-delete-old-generation
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   differs: OnDelete waits for the generation
   object:
     apiVersion: apps/v1
@@ -543,7 +543,7 @@
       }
 
 - name: DaemonSet/no-status
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: DaemonSet
@@ -551,7 +551,7 @@
     spec: {updateStrategy: {type: RollingUpdate}}
 
 - name: DaemonSet/old-generation
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: DaemonSet
@@ -635,7 +635,7 @@
       }
 
 - name: DaemonSet/on-delete-old-generation
-  want: 'Progressing: the controller has not observed the latest generation'
+  want: 'Progressing: the controller has not observed the latest generation; if this persists, check kube-controller-manager'
   object:
     apiVersion: apps/v1
     kind: DaemonSet

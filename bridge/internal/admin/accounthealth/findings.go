@@ -104,7 +104,7 @@ func (r *Result) healthFindings() []Finding {
 			"wait a few seconds, because agents reconnect periodically")}
 	case r.State == StateReturned:
 		return []Finding{r.newFinding("released", reasoncode.Released,
-			"the account was released to Clouddriver's built-in provider, and agents that declare it are rejected",
+			"the account was moved back to Clouddriver's built-in provider, and agents that declare it are rejected",
 			"run "+r.quoteCommand("resume")+" to serve the account through its agent again")}
 	case r.Health == Paused && r.State != StatePaused:
 		return r.deactivatedFindings()
@@ -129,12 +129,12 @@ func (r *Result) waitingFinding() Finding {
 }
 
 func (r *Result) returningFinding() Finding {
-	text := "the account is returning to the built-in provider. Spinnaker shows the last known state until " +
+	text := "the account is moving back to the built-in provider. Spinnaker shows the last known state until " +
 		"Clouddriver polls the account"
 	if r.HasFailedPoll {
 		text += ". " + accounts.DescribeFirstPoll(builtin.PollFailed)
 	}
-	return r.newMoveFinding(reasoncode.Returning, text, "the built-in provider is taking back "+NamesPlaceholder)
+	return r.newMoveFinding(reasoncode.Returning, text, "moving back to the built-in provider: "+NamesPlaceholder)
 }
 
 // problemFinding returns the general finding for the main problem.

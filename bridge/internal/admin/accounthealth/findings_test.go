@@ -44,7 +44,7 @@ func TestFindings_DependOnlyOnCode(t *testing.T) {
 		"Unreachable":          "check that the API server is running",
 		"Unauthorized":         "update the account's kubeconfig",
 		"Forbidden":            "grant the agent",
-		"TLSFailed":            "check that certificate-authority-data",
+		"TLSFailed":            "if the error says that a certificate has expired",
 		"InvalidConfiguration": "fix the error in the agent configuration",
 		"NoEligibleAgent":      "connect an agent",
 		"DeclarationRejected":  "resolve the rejection, correct the name",
@@ -140,6 +140,22 @@ func TestFindings_ReportForbiddenNamespacesOnceWithTheirFix(t *testing.T) {
 		if len(findings) != 1 || findings[0].Level != problem.Fault || findings[0].Text != merged ||
 			!strings.HasPrefix(findings[0].Fix, "restore the namespace") {
 			t.Errorf("%s: got the findings %v", name, findings)
+		}
+	}
+}
+
+func TestFindings_NameAnExpiredServerCertificate(t *testing.T) {
+	findings := evaluate(dynamic("FAILED", reasoncode.TLSFailed)).Findings()
+	if fix := findings[0].Fix; !strings.Contains(fix, "renew") {
+		t.Errorf("the fix %q does not cover an expired certificate", fix)
+	}
+}
+
+func TestFindings_NameAnotherInstallationForAnAgentThatReportsAConnection(t *testing.T) {
+	fix := evaluate(goneFor(time.Hour)).Findings()[0].Fix
+	for _, want := range []string{`"connected to a bridge"`, "DNS", "restart the agent"} {
+		if !strings.Contains(fix, want) {
+			t.Errorf("the fix %q lacks %q", fix, want)
 		}
 	}
 }

@@ -36,7 +36,9 @@ func (r *Result) suggestAgentFix() string {
 	}
 	return "check that the agent pod is running, that it can reach " + cmp.Or(r.Bridge.AgentsAddress, "the bridges") +
 		` through any load balancer or proxy, and that its token is valid ("fairlead token list"). ` +
-		"The agent's log and its /readyz endpoint show why it cannot connect. " +
+		"If the agent cannot connect, its log and its /readyz endpoint show why. " +
+		`If its log says "connected to a bridge" but "fairlead agent list" omits it, ` +
+		"it has reached another installation, so correct its address or the DNS record, and restart the agent. " +
 		`If "fairlead agent list" shows the agent, "fairlead-agent config check" shows why it omits the account` +
 		removalAdvice
 }
@@ -84,7 +86,9 @@ func suggestFix(code reasoncode.Code) string {
 	case reasoncode.Forbidden:
 		return "grant the agent the missing RBAC permission (Helm values rbac.level and rbac.extraRules), or limit the account to the kinds and namespaces that the agent can access"
 	case reasoncode.TLSFailed:
-		return "check that certificate-authority-data and the server name in the account's kubeconfig match the API server's certificate"
+		return "if the error says that a certificate has expired or is not yet valid, " +
+			"renew that certificate or correct the clock. Otherwise, check that certificate-authority-data " +
+			"and the server name in the account's kubeconfig match the API server's certificate"
 	case reasoncode.Unreachable:
 		return "check that the API server is running, and that no network policy, firewall or proxy blocks the agent from reaching it"
 	}

@@ -133,9 +133,9 @@ func (p *Progress) describe(step step, example string) (text, command string) {
 	case stepRejected:
 		return "with an agent that is rejected or cannot load the account", "fairlead account show " + shell.Quote(example)
 	case stepReturning:
-		return "returning to the built-in provider", "fairlead account list --state returning"
+		return "moving back to the built-in provider", "fairlead account list --state returning"
 	case stepReleased:
-		return "released to the built-in provider", "fairlead account show " + shell.Quote(example)
+		return "moved back to the built-in provider", "fairlead account show " + shell.Quote(example)
 	}
 	return "without an agent", "fairlead agent join --account " + shell.Quote(example) + " --enroll-within 1h"
 }

@@ -178,7 +178,7 @@ func TestActions_ResumeDisconnectedAccountShowsNotice(t *testing.T) {
 		return code == http.StatusOK
 	})
 	for _, step := range []struct{ verb, notice string }{
-		{"release", "Account returned to the built-in provider."},
+		{"release", "Account moved back to the built-in provider."},
 		{"resume", "Caching resumes as soon as the agent is connected"},
 	} {
 		code, text := r.post("/console/accounts/edge-harbour/"+step.verb, nil)
@@ -199,7 +199,7 @@ func TestActions_ReleaseResumeAndRemove(t *testing.T) {
 	b.open("/console/accounts/prod")
 	b.saveScreenshots("account")
 	for _, step := range []struct{ link, notice string }{
-		{"Return to built-in provider", "Account returned to the built-in provider."},
+		{"Move back", "Account moved back to the built-in provider."},
 		{"Resume", "Caching resumes as soon as the agent is connected"},
 	} {
 		clickLive(b, fmt.Sprintf(`//a[text()=%q]`, step.link))

@@ -110,11 +110,11 @@ var accountActions = []accountAction{
 		run: dynamicAccountAction("deactivate"),
 	},
 	{
-		Verb: "release", Label: "Return to built-in provider", allowedStates: []string{"connected", "paused", "stale"},
-		promptFormat: "Return %s to the built-in provider?",
-		Description: "Returns the account to Clouddriver's built-in Kubernetes provider. " +
+		Verb: "release", Label: "Move back", allowedStates: []string{"connected", "paused", "stale"},
+		promptFormat: "Move %s back to the built-in provider?",
+		Description: "Moves the account back to Clouddriver's built-in Kubernetes provider. " +
 			"Agents cannot serve the account until it is resumed. The cluster is not modified.",
-		SuccessMessage: "Account returned to the built-in provider.", IsDestructive: true,
+		SuccessMessage: "Account moved back to the built-in provider.", IsDestructive: true,
 		run: func(ctx context.Context, api adminclient.Client, account string) (int, error) {
 			r, err := api.ReleaseAccount(ctx, &adminv1.ReleaseAccountRequest{Name: account})
 			if err != nil {

@@ -53,14 +53,14 @@ var auditActionLabels = map[string]string{
 	"account.diff":         "Diff manifests with",
 	"account.execute":      "Run kubectl on",
 	"account.acknowledge":  "Acknowledge account",
-	"account.allow-move":   "Allow move",
+	"account.allow-move":   "Allow move to another cluster",
 	"account.move":         "Move to another cluster",
-	"account.approve":      "Allow replacement",
+	"account.approve":      "Allow move of built-in account",
 	"account.expire":       "Remove expired account",
 	"account.handover":     "Move built-in account",
 	"account.freeze":       "Freeze",
 	"account.pause":        "Pause account",
-	"account.release":      "Return account to built-in provider",
+	"account.release":      "Move back account",
 	"account.remove":       "Remove account",
 	"account.resume":       "Resume account",
 	"account.resync":       "Resync account",
@@ -104,8 +104,8 @@ var auditActionLabels = map[string]string{
 	"group.sync":           "Sync group",
 	"key.rotate":           "Rotate encryption key",
 	"log.level":            "Set log level",
-	"migration.apply":      "Apply migration",
-	"migration.rollback":   "Roll back migration",
+	"migration.apply":      "Move or migrate accounts",
+	"migration.rollback":   "Move back accounts",
 	"operations.mode":      "Set routing",
 	"plugin.certificate":   "Issue plugin certificate",
 	"support.bundle":       "Create support bundle",
@@ -118,7 +118,7 @@ var auditActionLabels = map[string]string{
 func auditActionLabel(action string) string { return cmp.Or(auditActionLabels[action], action) }
 
 var sourceLabels = map[string]string{
-	"adoption":    "Adopted from Clouddriver",
+	"adoption":    "Moved from Clouddriver",
 	"api":         "CLI, console or API",
 	"armory":      "Armory-compatible API",
 	"armory-copy": "Copied from the Armory Scale Agent",
@@ -204,7 +204,7 @@ func problemSummary(a *adminv1.Account) string {
 
 func ownProblemSummary(a *adminv1.Account) string {
 	if accounthealth.ForAccount(a) == accounthealth.Returning {
-		return "returning to the built-in provider"
+		return "moving back to the built-in provider"
 	}
 	if a.GetProblem() != "" || ownHealth(a) == string(accounthealth.Healthy) {
 		return a.GetProblem()

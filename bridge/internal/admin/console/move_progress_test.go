@@ -39,7 +39,7 @@ func TestFleetPage_ShowsMoveProgress(t *testing.T) {
 	defer plugin.PauseReloads()()
 	must.NoError(t, f.db.Open(t).BeginReturn(t.Context(), "back", store.CauseRemoval))
 	for _, text := range []string{"1 of 8 moved", "1 waiting to be compared and moved: waiting",
-		"blocked by cluster (1): blocked", "4 without an agent", "1 returning to the built-in provider: back"} {
+		"blocked by cluster (1): blocked", "4 without an agent", "1 moving back to the built-in provider: back"} {
 		b.waitFor(progress + `.includes("` + text + `")`)
 	}
 	b.saveScreenshots("fleet-moving")

@@ -199,10 +199,19 @@ func executionID(o *adminv1.Operation) string {
 	return id
 }
 
-// displayOutcome returns an operation's outcome, or "warned" if the operation succeeded with a warning.
+// displayOutcome returns the key of an operation's label. A successful change is only "accepted", because the history
+// does not record whether its workload then started.
 func displayOutcome(o *adminv1.Operation) string {
-	if o.GetOutcome() == "succeeded" && o.GetReason() != "" {
+	hasWarning := o.GetReason() != ""
+	switch {
+	case o.GetOutcome() != "succeeded":
+		return o.GetOutcome()
+	case o.GetMutation() && hasWarning:
+		return "accepted_with_warning"
+	case o.GetMutation():
+		return "accepted"
+	case hasWarning:
 		return "warned"
 	}
-	return o.GetOutcome()
+	return "succeeded"
 }

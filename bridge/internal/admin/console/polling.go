@@ -75,10 +75,10 @@ func accountActionsForMode(isPolling bool) []accountAction {
 			a.Description = "Lets Clouddriver poll the account through its agent again."
 			a.SuccessMessage = "Polling resumes as soon as the agent is connected."
 		case "release":
-			a.Description = "Returns the account to Clouddriver's built-in Kubernetes provider. " +
+			a.Description = "Moves the account back to Clouddriver's built-in Kubernetes provider. " +
 				"If Clouddriver's configuration has an account with the same name, that account takes effect. " +
 				"Agents cannot serve the account until it is resumed. The cluster is not modified."
-			a.SuccessMessage = "Account returned to the built-in provider."
+			a.SuccessMessage = "Account moved back to the built-in provider."
 		case "remove":
 			a.SuccessMessage = "Account removed."
 		}

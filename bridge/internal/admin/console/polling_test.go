@@ -58,7 +58,7 @@ func TestPollingMode_PagesSayWhatTheyLack(t *testing.T) {
 	operator.expectPost("/console/accounts/prod-eu/pause", "", http.StatusOK, "Polling is paused.")
 	operator.expectGet("/console/", http.StatusOK, "Needs attention", "Polling mode", `!class="overview good"`)
 	operator.expectPost("/console/accounts/staging/release", "", http.StatusOK,
-		"Account returned to the built-in provider.", "!rows deleted")
+		"Account moved back to the built-in provider.", "!rows deleted")
 }
 
 func TestPollingMode_FleetShowsFailedPolls(t *testing.T) {

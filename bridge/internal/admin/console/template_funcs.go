@@ -108,9 +108,9 @@ func formatMessageHTML(text string) template.HTML {
 // outcomeColor returns the CSS class that colors an operation's outcome.
 func outcomeColor(outcome string) string {
 	switch outcome {
-	case "succeeded":
+	case "succeeded", "accepted":
 		return "good"
-	case "warned", "running", "cancelled", "caller gone":
+	case "warned", "accepted_with_warning", "running", "cancelled", "caller gone":
 		return "fair"
 	case "":
 		return "none"

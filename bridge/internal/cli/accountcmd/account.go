@@ -23,17 +23,26 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	accounts := &cobra.Command{
 		Use:     "account",
 		Aliases: []string{"accounts"},
-		Short:   "List, add, and remove accounts",
-		Long: `List, add, and remove accounts.
+		Short:   "List, inspect, and remove accounts",
+		Long: `List, inspect, and remove accounts. An account represents a Kubernetes cluster in Spinnaker.
 
-An account represents a Kubernetes cluster in Spinnaker. You can declare an account in an agent
-configuration or add it as a dynamic account. The bridge stores dynamic accounts and assigns them to
-agents.`,
+To add a cluster, use "fairlead agent join". To move a built-in account to its agent, use
+"fairlead adopt --apply". To move it back, use "fairlead adopt --rollback".
+
+An agent usually declares its account in its configuration. The bridge can also store dynamic
+accounts with their kubeconfigs, and assign them to agents that can reach their clusters.`,
 	}
 	accounts.AddCommand(dynamicCommands(o)...)
 	accounts.AddCommand(listAccountsCommand(o), showCommand(o), removeAccountCommand(o), evictCommand(o),
 		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o), acknowledgeCommand(o),
 		withClusterFlag(o, allowReplacementCommand(o)))
+
+	cmdutil.GroupCommands(accounts, "basic", "Basic Commands:", "list", "show", "remove", "acknowledge")
+	cmdutil.GroupCommands(accounts, "cache", "Cache Commands:", "pause", "resume", "resync")
+	cmdutil.GroupCommands(accounts, "dynamic", "Dynamic Account Commands:",
+		"add", "dynamic", "activate", "deactivate", "seal", "unseal")
+	cmdutil.GroupCommands(accounts, "special", `Special Cases (usually, use "fairlead adopt"):`,
+		"allow-replacement", "release")
 	return accounts
 }
 

@@ -23,15 +23,17 @@ func releaseCommand(o *cmdutil.Options) *cobra.Command {
 	var approved []string
 	release := &cobra.Command{
 		Use:   "release ACCOUNT",
-		Short: "Return an account to the built-in Kubernetes provider",
-		Long: `Return an account to Clouddriver's built-in Kubernetes provider. Nothing in the cluster changes.
+		Short: `Move back an account that "fairlead adopt" did not move`,
+		Long: `To move an account back to Clouddriver's built-in Kubernetes provider, use
+"fairlead adopt --rollback". This older command also works for an account that "fairlead adopt" did
+not move. Nothing in the cluster changes.
 
 If Clouddriver has its own account with the same name, views and deploys keep working. The command
 waits until the agent has finished its tasks and Clouddriver has polled the account. Without such
 an account, the account and its cached resources are removed from Spinnaker.
 
 Unlike "fairlead account remove", this command also prevents agents from adding the account again.
-To undo the release, run "fairlead account resume".`,
+The account then has the state "released". To undo the command, run "fairlead account resume".`,
 		Example: `  fairlead account release prod-eu --yes`,
 		Args:    cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -47,8 +49,11 @@ To undo the release, run "fairlead account resume".`,
 				return err
 			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-				fmt.Fprintf(w, "Released account %s%s. To undo, run \"fairlead account resume %s\".\n",
-					args[0], describeDeletedRows(o, c, response), shell.Quote(args[0]))
+				result := "Released account " + args[0] + describeDeletedRows(o, c, response)
+				if cmdutil.IsBuiltInReturn(response.GetBuiltInReturn()) {
+					result = "Moved account " + args[0] + " back"
+				}
+				fmt.Fprintf(w, "%s. To undo, run \"fairlead account resume %s\".\n", result, shell.Quote(args[0]))
 				cmdutil.PrintBuiltInReturn(w, args[0], response)
 			})
 		},

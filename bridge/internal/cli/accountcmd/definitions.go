@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/fairlead/fairlead/internal/textfile"
 )
@@ -45,10 +48,29 @@ func readDefinitions(file string) ([]string, error) {
 					name,
 				)
 			}
+			if heading := findAccountsHeading(d); heading != "" {
+				return nil, fmt.Errorf("--file: %s has its accounts under %q; pass a file that contains only that list",
+					name, heading)
+			}
 			texts = append(texts, string(d))
 		}
 	}
 	return texts, nil
+}
+
+// findAccountsHeading returns the path of the account list in an excerpt of Clouddriver's or Halyard's configuration.
+// It returns "" for anything else, such as a definition.
+func findAccountsHeading(value json.RawMessage) string {
+	var object map[string]any
+	if json.Unmarshal(value, &object) != nil || object["name"] != nil {
+		return ""
+	}
+	for _, path := range []string{"accounts", "kubernetes.accounts", "providers.kubernetes.accounts"} {
+		if _, found, _ := unstructured.NestedFieldNoCopy(object, strings.Split(path, ".")...); found {
+			return path
+		}
+	}
+	return ""
 }
 
 // decodeJSONValues decodes a stream of JSON values. ok is false if content is empty or is not valid JSON.

@@ -57,6 +57,23 @@ func TestReadDefinitions_RejectsInvalidFile(t *testing.T) {
 	}
 }
 
+func TestReadDefinitions_NamesTheHeadingAboveAList(t *testing.T) {
+	for content, heading := range map[string]string{
+		"kubernetes:\n  enabled: true\n  accounts:\n  - name: a\n": "kubernetes.accounts",
+		"providers: {kubernetes: {accounts: [{name: a}]}}":         "providers.kubernetes.accounts",
+		`{"accounts": [{"name": "a"}]}`:                            "accounts",
+	} {
+		file := filepath.Join(t.TempDir(), "clouddriver.yml")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		want := `has its accounts under "` + heading + `"`
+		if _, err := readDefinitions(file); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %s", content, err, want)
+		}
+	}
+}
+
 func TestPrintScans_DistinguishesRejectedUpdates(t *testing.T) {
 	var out strings.Builder
 	found := []*adminv1.FoundAccounts{
@@ -67,7 +84,7 @@ func TestPrintScans_DistinguishesRejectedUpdates(t *testing.T) {
 	}
 	printScanResults(&out, found, []*adminv1.DynamicAccount{{Name: "served", State: "ACTIVE"}}, time.Now())
 	for _, want := range []string{"update rejected\tserved\tcontext: no context",
-		"not adopted\tnew\tkubeconfigContents"} {
+		"not imported\tnew\tkubeconfigContents"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())
 		}

@@ -38,6 +38,8 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 Unlike "fairlead account remove", this command keeps each account's definition and kubeconfig. To
 restore an account, run "fairlead account activate".
 
+To move an account back to the built-in provider, use "fairlead adopt --rollback" instead.
+
 ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account deactivate prod-eu
   fairlead account deactivate 'shop-*' --dry-run`,
@@ -85,6 +87,8 @@ func addAccountCommand(o *cmdutil.Options) *cobra.Command {
 		Long: `Add a dynamic account. The bridge encrypts and stores the account, and then assigns it to an agent
 that is authorized to serve it. If you specify --zone, the bridge chooses an agent in that zone.
 Otherwise, the bridge chooses an agent in any zone that can reach the account's API server.
+
+To add a cluster that runs its own agent, use "fairlead agent join" instead.
 
 If the account already exists, its kubeconfig is replaced. Other account settings change only if you
 specify the corresponding flag.
@@ -255,7 +259,7 @@ func printScanResults(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*a
 			f.GetSource(), f.GetSeen(), f.GetMatching(), f.GetWaiting(), output.FormatAgo(f.GetAt(), now),
 			f.GetBridge())
 		for _, name := range slices.Sorted(maps.Keys(f.GetRefused())) {
-			label := "not adopted"
+			label := "not imported"
 			if slices.ContainsFunc(accounts, func(a *adminv1.DynamicAccount) bool { return a.GetName() == name }) {
 				label = "update rejected"
 			}

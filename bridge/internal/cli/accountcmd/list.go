@@ -145,7 +145,7 @@ func unhealthyReason(a *adminv1.Account) string {
 	case "waiting":
 		return a.GetProblem() // An earlier bridge also reports a freeze, which does not apply.
 	case "returning":
-		return "returning to the built-in Kubernetes provider"
+		return "moving back to the built-in Kubernetes provider"
 	case "connected":
 	case "stale":
 		if accounthealth.IsReconnecting(a) {
@@ -156,7 +156,7 @@ func unhealthyReason(a *adminv1.Account) string {
 	case "paused":
 		reasons = append(reasons, "cache updates are paused")
 	case "released":
-		reasons = append(reasons, "released to the built-in Kubernetes provider")
+		reasons = append(reasons, "moved back to the built-in Kubernetes provider")
 	default:
 		if a.GetProblem() == "" {
 			reasons = append(reasons, "no agent serves the account (state: "+state.Label()+")")

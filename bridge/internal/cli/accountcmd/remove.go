@@ -32,7 +32,7 @@ func removeAccountCommand(o *cmdutil.Options) *cobra.Command {
 
 For a dynamic account, this also deletes the stored definition and kubeconfig. If an account is
 declared in an agent configuration, delete it from that configuration first. Otherwise, the agent
-adds the account again. If the account replaces a built-in account, pipelines use the built-in
+adds the account again. If Clouddriver has a built-in account with the name, pipelines use that
 account again, and the command waits until Clouddriver has confirmed that.
 
 The output lists the affected groups and tokens, and whether a built-in account takes the name.
@@ -41,7 +41,7 @@ ACCOUNT is a name or a pattern, in which * matches any characters. For safety, p
 connected accounts and dynamic accounts by default. With --include-dynamic, patterns also match
 dynamic accounts, whether connected or disconnected.
 
-For a change that you can undo, see the deactivate, pause, and release commands.`,
+To move an account back to the built-in provider, use "fairlead adopt --rollback" instead.`,
 		Example: `  fairlead account remove prod-eu --yes
   fairlead account remove 'team-a-*' --include-dynamic --dry-run`,
 		Args: cmdutil.RangeArgs(1, cmdutil.MaxArgs),

@@ -38,7 +38,7 @@ func joinCommand(o *cmdutil.Options) *cobra.Command {
 	f := &joinFlags{}
 	command := &cobra.Command{
 		Use:   "join --account ACCOUNT",
-		Short: "Print the manifests that install an agent in a cluster",
+		Short: "Add a cluster by printing the manifests that install its agent",
 		Long: `Create an enrollment token for one account and print what installs an agent in the account's
 cluster.
 

@@ -44,7 +44,7 @@ If agents.tls.certFile is set, you manage the CA yourself. See docs/secure/agent
 		c.AddCommand(s.newCommand(o, s.name))
 		if s.step != "" && s.step != s.name { // Earlier releases used the step as the command name.
 			released := s.newCommand(o, s.step)
-			released.Hidden = true
+			cmdutil.HideOldName(released, "fairlead ca "+s.name)
 			c.AddCommand(released)
 		}
 	}

@@ -39,12 +39,14 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	var flags doctorFlags
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check the installation for known problems",
+		Short: `Run slower checks in addition to those of "fairlead status"`,
 		Args:  cmdutil.RangeArgs(0, 0),
-		Long: `Check the installation for known problems and print a fix for each. The checks cover database
-privileges, clock skew, Clouddriver's tables and settings, certificates, the plugin, ports, and
-agent versions. The output also shows the cache mode. The exit code is 6 if any check reports an
-error.
+		Long: `Show the problems that "fairlead status" lists, and run slower checks in addition. Start with
+"fairlead status".
+
+The checks cover database privileges, clock skew, Clouddriver's tables and settings, certificates,
+the plugin, ports, and agent versions. The output has a fix for each problem, and also shows the
+cache mode. The exit code is 6 if any check reports an error.
 
 By default, the bridge runs the checks. If the bridge does not start, pass its configuration with
 --config to run the checks locally. Pass --profile to also check Clouddriver's settings.

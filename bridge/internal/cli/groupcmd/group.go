@@ -21,11 +21,13 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Short: "Manage groups of clusters and their rollouts",
 		Long: `Manage groups of clusters and their rollouts.
 
-A group is a Spinnaker account that deploys to many clusters in waves. Define groups in the bridge
-configuration (accounts.groups) or with "fairlead group create". See docs/deploy/groups.md.`,
+Groups are optional. A group is a Spinnaker account that deploys to many clusters in waves. Define
+groups in the bridge configuration (accounts.groups) or with "fairlead group create".
+See docs/deploy/groups.md.`,
 	}
 	release := groupResetCommand(o)
-	release.Use, release.Hidden = "release", true // The old name of "reset", kept for compatibility.
+	release.Use = "release"
+	cmdutil.HideOldName(release, "fairlead group reset")
 	group.AddCommand(groupListCommand(o), groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o),
 		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupRollbackCommand(o),
 		groupDriftCommand(o), groupResetCommand(o), release)

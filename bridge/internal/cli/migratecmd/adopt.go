@@ -18,10 +18,10 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-const adoptHelp = `Migrate accounts from Clouddriver's built-in Kubernetes provider to agents, in waves, while
-pipelines keep running. An account moves to the agent that waits for it, whether you installed that
-agent with "fairlead agent join" or from shared Helm values. Without a waiting agent, the account
-moves with its kubeconfig to an agent that can reach its cluster.
+const adoptHelp = `Move accounts from Clouddriver's built-in Kubernetes provider to agents, in waves, while pipelines
+keep running. An account moves to the agent that waits for it, whether you installed that agent with
+"fairlead agent join" or from shared Helm values. Without a waiting agent, the account moves with
+its kubeconfig to an agent that can reach its cluster.
 
 By default, the command only shows the plan. It compares each account with its agent: the cluster,
 the settings, the access, and a dry run of the resources that Spinnaker has deployed. A difference,
@@ -29,27 +29,29 @@ or anything that could not be checked, blocks the account until you fix or --app
 
 Clouddriver's configuration and stored accounts are not modified. While an agent serves an account,
 the account's definition in Clouddriver is inactive. If the account moved with its kubeconfig,
-changes to that definition are still synced to the agent. A rollback reactivates the definition,
-and ends when Clouddriver has polled the account. A freeze blocks it unless you --approve freeze.
+changes to that definition are still synced to the agent.
 
-The migration stops if an account does not become usable in time, is not fully cached, or has a
-failed operation. To resume after a failure or Ctrl-C, run the same command again. The command then
-checks that all migrated accounts are usable and monitors the last wave again. To continue without
-an unusable account, roll it back, and exclude it from --accounts.
+--rollback moves accounts back. It reactivates each definition, and ends when Clouddriver has polled
+the account. A freeze blocks it unless you --approve freeze.
+
+The move stops if an account does not become usable in time, is not fully cached, or has a failed
+operation. To resume after a failure or Ctrl-C, run the same command again. The command then checks
+that all moved accounts are usable and monitors the last wave again. To continue without an unusable
+account, move it back, and exclude it from --accounts.
 
 In polling mode, an account is usable once its agent reaches the API server. The command does not
 check Clouddriver's polls.`
 
-const adoptExample = `  # Show which accounts can be migrated
+const adoptExample = `  # Show which accounts can be moved
   fairlead adopt
 
-  # Migrate production accounts 10% at a time, monitoring each wave for 30 seconds
+  # Move production accounts 10% at a time, monitoring each wave for 30 seconds
   fairlead adopt --apply --accounts 'prod-*'
 
-  # Migrate an account although its environment differs
+  # Move an account although its environment differs
   fairlead adopt --apply --accounts prod-eu --approve environment
 
-  # Return all adopted accounts to the built-in provider
+  # Move all accounts back to the built-in provider
   fairlead adopt --rollback --yes`
 
 // adoptFlags are the flags of "adopt".
@@ -65,7 +67,7 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 	var a adoptFlags
 	adopt := &cobra.Command{
 		Use:     "adopt [--apply | --rollback]",
-		Short:   "Migrate accounts from the built-in Kubernetes provider to agents",
+		Short:   "Move accounts from the built-in Kubernetes provider to agents, or back",
 		Long:    adoptHelp,
 		Example: adoptExample,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -78,12 +80,12 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return a.run(o, c) },
 	}
 	flags := adopt.Flags()
-	flags.BoolVar(&a.apply, "apply", false, "migrate the accounts that are ready")
-	flags.BoolVar(&a.rollback, "rollback", false, "return migrated accounts to the built-in provider")
+	flags.BoolVar(&a.apply, "apply", false, "move the accounts that are ready")
+	flags.BoolVar(&a.rollback, "rollback", false, "move accounts back to the built-in provider")
 	flags.BoolVar(&a.skipConfirmation, "yes", false, "confirm --rollback")
 	cmdutil.AccountPatternsVar(flags, &a.accountPatterns, "accounts", []string{"*"},
 		"account name patterns (* is a wildcard)")
-	flags.StringVar(&a.waveSize, "wave", "10%", "number or percentage of accounts that --apply migrates in each wave")
+	flags.StringVar(&a.waveSize, "wave", "10%", "number or percentage of accounts that --apply moves in each wave")
 	flags.DurationVar(&a.waitTimeout, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
 	flags.DurationVar(&a.monitorPeriod, "soak", 30*time.Second,
 		"how long --apply monitors a wave before starting the next")
@@ -173,7 +175,7 @@ func parseWaveSize(text string, total int) (uint32, error) {
 }
 
 func (a *adoptFlags) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv1.PlanMigrationResponse) error {
-	if err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) { printPlanTable(w, plan) }); err != nil {
+	if err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) { printPlanTable(w, plan, wordMoved) }); err != nil {
 		return err
 	}
 	counts := countPlanStatuses(plan)
@@ -183,11 +185,11 @@ func (a *adoptFlags) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv
 			fmt.Fprintln(out, "No matching accounts found in the built-in Kubernetes provider.")
 			return nil
 		}
-		counts.print(out)
+		counts.print(out, wordMoved)
 		printComparisons(out, plan.GetSteps())
 		printBlockedAccounts(out, plan.GetSteps())
 		if counts.ready > 0 {
-			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.commandLine(a.applyFlags()))
+			fmt.Fprintln(out, "\nTo move the ready accounts: "+a.commandLine(a.applyFlags()))
 		}
 	}
 	return counts.blockedError()

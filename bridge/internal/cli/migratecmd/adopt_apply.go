@@ -67,7 +67,7 @@ func (a *adoptFlags) runApply(d *migrationClient, plan *adminv1.PlanMigrationRes
 		return cmdutil.NewError(cmdutil.ExitCheckFailed, english.Pluralize(n, "account")+" blocked by differences")
 	}
 	if runErr == nil && len(w.readyAccounts)+alreadyMigrated == 0 {
-		return cmdutil.NewError(cmdutil.ExitNotFound, "no accounts were migrated")
+		return cmdutil.NewError(cmdutil.ExitNotFound, "no accounts were moved")
 	}
 	return d.addResumeHint(runErr)
 }
@@ -101,9 +101,9 @@ func (w *adoptRun) run(size uint32) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(w.opts.StatusWriter(w.cmd), "%d of %d migrated: %s usable after %s, healthy for %s.\n", w.migratedCount(),
-			len(w.readyAccounts), english.Pluralize(count, "account"), usable.Round(100*time.Millisecond),
-			w.monitorPeriod)
+		fmt.Fprintf(w.opts.StatusWriter(w.cmd), "%d of %d moved: %s usable after %s, healthy for %s.\n",
+			w.migratedCount(), len(w.readyAccounts), english.Pluralize(count, "account"),
+			usable.Round(100*time.Millisecond), w.monitorPeriod)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (w *adoptRun) verifyEarlierWaves(size uint32) error {
 	if _, err := w.verifyWave(w.unverifiedAccounts[:min(count, int(size))], time.Now()); err != nil {
 		return err
 	}
-	fmt.Fprintf(w.opts.StatusWriter(w.cmd), "Resuming: %s already migrated and usable, last wave healthy for %s.\n",
+	fmt.Fprintf(w.opts.StatusWriter(w.cmd), "Resuming: %s already moved and usable, last wave healthy for %s.\n",
 		english.Pluralize(count, "account"), w.monitorPeriod)
 	return nil
 }
@@ -137,8 +137,8 @@ func (w *adoptRun) refreshAccounts() error {
 		case w.remainingAccounts[a.GetAccount()]: // An adopted account is about to move to its own agent.
 		case state == dynamic.Deleting || state == dynamic.DeleteFailed:
 			w.unverifiedAccounts = nil
-			return fmt.Errorf("account %s is being rolled back or removed; wait for that to finish, then run the same command again",
-				output.OneLine(a.GetAccount()))
+			return fmt.Errorf("account %s is being moved back or removed; "+
+				"wait for that to finish, then run the same command again", output.OneLine(a.GetAccount()))
 		case state == dynamic.Inactive || state.IsBeingRemoved():
 			w.deactivatedAccounts = append(w.deactivatedAccounts, a.GetAccount())
 		default:
@@ -171,7 +171,7 @@ func (w *adoptRun) migrateNextWave(size uint32) error {
 	case response.GetLeft() == 0:
 		w.remainingAccounts = nil // Accounts missing from the results no longer exist in Clouddriver.
 	case len(w.remainingAccounts) == before:
-		return errors.New("no account could be migrated; run \"fairlead adopt\" to see why")
+		return errors.New("no account could be moved; run \"fairlead adopt\" to see why")
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func (w *adoptRun) printSummary(plan *adminv1.PlanMigrationResponse, alreadyMigr
 	if w.opts.IsMachineReadable() {
 		return w.opts.Print(out, w.buildResults(plan), func(io.Writer) {})
 	}
-	fmt.Fprintf(out, "%d of %d accounts migrated in %s (%d already migrated, %d blocked). Operations observed: %d.\n",
+	fmt.Fprintf(out, "%d of %d accounts moved in %s (%d already moved, %d blocked). Operations observed: %d.\n",
 		w.migratedCount(), len(w.readyAccounts), time.Since(w.startedAt).Round(time.Second), alreadyMigrated,
 		len(plan.GetSteps())-len(w.readyAccounts)-alreadyMigrated, w.operationCount)
 	printAccounts := func(names []string, status string) {
@@ -210,12 +210,12 @@ func (w *adoptRun) printSummary(plan *adminv1.PlanMigrationResponse, alreadyMigr
 				output.OneLine(output.TruncateList(slices.Sorted(slices.Values(names)))))
 		}
 	}
-	printAccounts(w.unverifiedAccounts, "migrated but not yet verified")
+	printAccounts(w.unverifiedAccounts, "moved but not yet verified")
 	printAccounts(w.deactivatedAccounts, "deactivated and served by Clouddriver")
 	printComparisons(out, plan.GetSteps())
 	printBlockedAccounts(out, plan.GetSteps())
 	if w.hasMigrated {
-		fmt.Fprintf(out, "\nTo roll back: %s\n", w.commandLine("--rollback --yes"))
+		fmt.Fprintf(out, "\nTo move back: %s\n", w.commandLine("--rollback --yes"))
 	}
 	return nil
 }
@@ -228,7 +228,7 @@ func (w *adoptRun) buildResults(plan *adminv1.PlanMigrationResponse) *adminv1.Ap
 		r := &adminv1.MigrationResult{Account: s.GetAccount()}
 		switch name := s.GetAccount(); {
 		case slices.Contains(w.unverifiedAccounts, name):
-			r.Reason, r.ReasonCode = "migrated but not yet verified", string(reasoncode.Unverified)
+			r.Reason, r.ReasonCode = "moved but not yet verified", string(reasoncode.Unverified)
 		case slices.Contains(w.deactivatedAccounts, name):
 			r.Reason, r.ReasonCode = "the account is deactivated", string(reasoncode.Deactivated)
 		case w.verifiedAccounts[name] || s.GetVerdict() == "here":
@@ -236,7 +236,7 @@ func (w *adoptRun) buildResults(plan *adminv1.PlanMigrationResponse) *adminv1.Ap
 		case s.GetProblem() != "":
 			r.Reason, r.ReasonCode = s.GetProblem()+". Fix: "+s.GetFix(), s.GetProblemCode()
 		default:
-			r.Reason, r.ReasonCode = "not migrated yet", string(reasoncode.NotStarted)
+			r.Reason, r.ReasonCode = "not moved yet", string(reasoncode.NotStarted)
 		}
 		response.Results = append(response.Results, r)
 	}

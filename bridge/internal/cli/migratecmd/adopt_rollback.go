@@ -39,12 +39,13 @@ func (a *adoptFlags) runRollback(d *migrationClient) error {
 		return d.addResumeHint(err)
 	}
 	if len(all.GetResults()) == 0 {
-		return cmdutil.NewError(cmdutil.ExitNotFound, "nothing to roll back: no matching account is currently migrated by \"fairlead adopt\"\n"+
-			`Check the name with "fairlead account list". `+
-			`To return any other account to the built-in provider, run "fairlead account release NAME --yes".`)
+		return cmdutil.NewError(cmdutil.ExitNotFound,
+			`nothing to move back: "fairlead adopt" has not moved any matching account`+"\n"+
+				`Check the name with "fairlead account list". `+
+				`To move any other account back, run "fairlead account release NAME --yes".`)
 	}
 	a.warnAboutSkippedAccounts(d, names)
-	return d.printRollbackResults(all)
+	return d.printRollbackResults(all, wordMovedBack)
 }
 
 // warnAboutSkippedAccounts names the accounts that --accounts lists without a pattern, and that keep their agents.
@@ -58,7 +59,7 @@ func (a *adoptFlags) warnAboutSkippedAccounts(d *migrationClient, adopted []stri
 		name := account.GetName()
 		isSkipped := slices.Contains(a.accountPatterns, name) && !slices.Contains(adopted, name)
 		if isSkipped && slices.Contains(agentStates, accounthealth.StateOf(account)) {
-			cmdutil.Warnf(d.cmd, `"fairlead adopt" has not moved %s, so its agent keeps it; to return it, run `+
+			cmdutil.Warnf(d.cmd, `"fairlead adopt" has not moved %s, so its agent keeps it; to move it back, run `+
 				`"fairlead account release %s --yes"`, name, shell.Quote(name))
 		}
 	}
@@ -67,7 +68,7 @@ func (a *adoptFlags) warnAboutSkippedAccounts(d *migrationClient, adopted []stri
 // rollBackBatches sends a request for each batch, so that it can report progress and no request exceeds a proxy's
 // timeout. The first failed request cancels the others.
 func (a *adoptFlags) rollBackBatches(d *migrationClient, names []string) (*adminv1.RollbackMigrationResponse, error) {
-	d.opts.ProgressMessage = "rolling back " + english.Pluralize(len(names), "account")
+	d.opts.ProgressMessage = "moving back " + english.Pluralize(len(names), "account")
 	start := time.Now()
 	all := &adminv1.RollbackMigrationResponse{}
 	rolledBack := 0
@@ -93,7 +94,7 @@ func (a *adoptFlags) rollBackBatches(d *migrationClient, names []string) (*admin
 			}
 			if len(names) > migration.RollbackBatchSize {
 				d.showProgress("")
-				fmt.Fprintf(d.opts.StatusWriter(d.cmd), "%d of %d rolled back after %s.\n", rolledBack, len(names),
+				fmt.Fprintf(d.opts.StatusWriter(d.cmd), "%d of %d moved back after %s.\n", rolledBack, len(names),
 					time.Since(start).Round(time.Second))
 			}
 			return nil

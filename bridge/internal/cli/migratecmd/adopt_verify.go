@@ -59,7 +59,7 @@ func (w *adoptRun) waitUntilUsable(accounts []string) error {
 			return w.migrationStoppedError(fmt.Sprintf("%d of %d accounts are not usable after %s", len(problems), len(accounts), w.waitTimeout),
 				problems)
 		}
-		w.showProgress(fmt.Sprintf("%d of %d migrated, %d pending… %s", w.migratedCount(), len(w.readyAccounts),
+		w.showProgress(fmt.Sprintf("%d of %d moved, %d pending… %s", w.migratedCount(), len(w.readyAccounts),
 			len(problems), time.Since(w.startedAt).Round(time.Second)))
 		if err := w.waitForTimer(time.After(wavePollInterval)); err != nil {
 			return err
@@ -78,9 +78,10 @@ func (w *adoptRun) migrationStoppedError(summary string, problems []accountProbl
 	if len(problems) > maxListed {
 		fmt.Fprintf(&text, "  and %d more (see \"fairlead account list\")\n", len(problems)-maxListed)
 	}
-	return fmt.Errorf("%sFix the problem, or return the account to Clouddriver with \"fairlead adopt --rollback --yes --accounts %s\".\n"+
-		"Then run the same command again to resume, without any account that you returned.\nTo roll back all accounts: %s", &text, shell.Quote(problems[0].account),
-		w.commandLine("--rollback --yes"))
+	return fmt.Errorf("%sFix the problem, or move the account back with "+
+		"\"fairlead adopt --rollback --yes --accounts %s\".\n"+
+		"Then run the same command again to resume, without any account that you moved back.\n"+
+		"To move all accounts back: %s", &text, shell.Quote(problems[0].account), w.commandLine("--rollback --yes"))
 }
 
 // findProblems returns the problems of the accounts that are not ready, sorted by account name.
@@ -128,7 +129,7 @@ func needsOnlyTime(a *adminv1.Account) bool {
 func notReadyReason(a *adminv1.Account) string {
 	switch {
 	case a == nil:
-		return "no longer exists: it was rolled back or removed"
+		return "no longer exists: it was moved back or removed"
 	case a.GetProblem() != "":
 		return fmt.Sprintf("is %s: %s", connectionLabel(a), output.OneLine(a.GetProblem()))
 	case a.GetState() != "connected":
@@ -162,7 +163,7 @@ func (w *adoptRun) monitorWave(accounts []string, start time.Time) error {
 		case err != nil:
 			return err
 		case slices.ContainsFunc(problems, func(p accountProblem) bool { return !p.isPending }):
-			return w.migrationStoppedError("accounts became unhealthy after the migration", problems)
+			return w.migrationStoppedError("accounts became unhealthy after the move", problems)
 		case len(problems) > 0:
 			// The cache is catching up, or another agent has taken over the caching.
 			if err := w.waitUntilUsable(accounts); err != nil {
@@ -177,7 +178,8 @@ func (w *adoptRun) monitorWave(accounts []string, start time.Time) error {
 			w.operationCount += count
 			return nil
 		}
-		w.showProgress(fmt.Sprintf("%d of %d migrated, monitoring %d (operations: %d)… %s", w.migratedCount(), len(w.readyAccounts),
+		w.showProgress(fmt.Sprintf("%d of %d moved, monitoring %d (operations: %d)… %s",
+			w.migratedCount(), len(w.readyAccounts),
 			len(accounts), count, time.Since(w.startedAt).Round(time.Second)))
 		if err := w.waitForTimer(time.After(min(monitorInterval, time.Until(deadline)))); err != nil {
 			return err
@@ -206,7 +208,8 @@ func (w *adoptRun) checkOperations(accounts []string, since time.Time) (count in
 			count++
 			if failureOutcomes[p.GetOutcome()] {
 				return 0, fmt.Errorf("account %s: %s of %s did not succeed (%s): %s\n"+
-					"If the failure is unrelated to the migration, run the same command again to resume.\nTo roll back all accounts: %s",
+					"If the failure is unrelated to the move, run the same command again to resume.\n"+
+					"To move all accounts back: %s",
 					output.OneLine(p.GetAccount()), output.OneLine(p.GetVerb()), output.OneLine(p.GetTarget()),
 					p.GetOutcome(), output.OneLine(p.GetReason()), w.commandLine("--rollback --yes"))
 			}

@@ -195,8 +195,8 @@ func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 	if len(plan.GetSteps()) == 0 {
 		fmt.Fprintln(w, noArmoryAccountsMessage)
 	} else {
-		printPlanTable(w, plan)
-		countPlanStatuses(plan).print(w)
+		printPlanTable(w, plan, wordMigrated)
+		countPlanStatuses(plan).print(w, wordMigrated)
 		printComparisons(w, plan.GetSteps())
 	}
 	notes := map[string][]string{}
@@ -245,5 +245,5 @@ func (m *armoryFlags) runRollback(o *cmdutil.Options, c *cobra.Command) error {
 		return cmdutil.NewError(cmdutil.ExitNotFound,
 			"nothing to roll back: no wave contains a matching account; run \"fairlead migrate armory --list\" to see the waves")
 	}
-	return d.printRollbackResults(response)
+	return d.printRollbackResults(response, statusRolledBack)
 }

@@ -144,7 +144,7 @@ func printApplyResults(o *cmdutil.Options, c *cobra.Command, applied *adminv1.Ap
 				r.ReasonCode = cmp.Or(r.GetReasonCode(), a.GetReasonCode(), string(reasoncode.NotReady))
 			}
 		case r.GetDone():
-			labels[r.GetAccount()] = planStatusLabel("here")
+			labels[r.GetAccount()] = wordMigrated
 		default:
 			labels[r.GetAccount()] = "blocked"
 		}

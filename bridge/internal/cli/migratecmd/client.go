@@ -90,7 +90,7 @@ func (d *migrationClient) listAllWaves(confirm ...string) ([]*adminv1.Wave, erro
 }
 
 // printRollbackResults prints the result for each account. It returns an error unless all accounts were rolled back.
-func (d *migrationClient) printRollbackResults(response *adminv1.RollbackMigrationResponse) error {
+func (d *migrationClient) printRollbackResults(response *adminv1.RollbackMigrationResponse, doneWord string) error {
 	list := response.GetResults()
 	failed := 0
 	for _, r := range list {
@@ -101,14 +101,16 @@ func (d *migrationClient) printRollbackResults(response *adminv1.RollbackMigrati
 	err := d.opts.Print(d.cmd.OutOrStdout(), response, func(w io.Writer) {
 		output.PrintRow(w, "ACCOUNT", "RESULT", "REASON")
 		for _, r := range list {
-			output.PrintRow(w, r.GetAccount(), map[bool]string{true: statusRolledBack,
-				false: "not rolled back"}[r.GetDone()],
-				r.GetReason())
+			result := doneWord
+			if !r.GetDone() {
+				result = "not " + doneWord
+			}
+			output.PrintRow(w, r.GetAccount(), result, r.GetReason())
 		}
-		fmt.Fprintf(w, "\n%d of %d accounts rolled back.\n", len(list)-failed, len(list))
+		fmt.Fprintf(w, "\n%d of %d accounts %s.\n", len(list)-failed, len(list), doneWord)
 	})
 	if err == nil && failed > 0 {
-		err = fmt.Errorf("%d of %d accounts were not rolled back", failed, len(list))
+		err = fmt.Errorf("%d of %d accounts were not %s", failed, len(list), doneWord)
 	}
 	return err
 }

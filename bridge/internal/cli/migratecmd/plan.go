@@ -10,6 +10,13 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
+// The two commands share their output, but "adopt" moves accounts, and only "migrate armory" migrates them.
+const (
+	wordMoved     = "moved"
+	wordMovedBack = "moved back"
+	wordMigrated  = "migrated"
+)
+
 // planCounts is the number of ready, already migrated and blocked accounts in a migration plan.
 type planCounts struct{ ready, migrated, blocked int }
 
@@ -27,8 +34,8 @@ func countPlanStatuses(plan *adminv1.PlanMigrationResponse) (counts planCounts) 
 	return counts
 }
 
-func (n planCounts) print(w io.Writer) {
-	fmt.Fprintf(w, "\n%d ready, %d already migrated, %d blocked.\n", n.ready, n.migrated, n.blocked)
+func (n planCounts) print(w io.Writer, doneWord string) {
+	fmt.Fprintf(w, "\n%d ready, %d already %s, %d blocked.\n", n.ready, n.migrated, doneWord, n.blocked)
 }
 
 // blockedError returns the error for a plan with blocked accounts, or nil if no account is blocked.
@@ -41,20 +48,20 @@ func (n planCounts) blockedError() error {
 }
 
 // printPlanTable writes one row for each account. It writes nothing for an empty plan.
-func printPlanTable(w io.Writer, plan *adminv1.PlanMigrationResponse) {
+func printPlanTable(w io.Writer, plan *adminv1.PlanMigrationResponse, doneWord string) {
 	if len(plan.GetSteps()) > 0 {
 		output.PrintRow(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
 	}
 	for _, s := range plan.GetSteps() {
-		output.PrintRow(w, s.GetAccount(), planStatusLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
+		output.PrintRow(w, s.GetAccount(), planStatusLabel(s.GetVerdict(), doneWord), s.GetNow(), s.GetBecomes())
 	}
 }
 
 // planStatusLabel converts an account's status in a plan (MigrationStep.Verdict) to the text that tables show. JSON
 // output keeps the original value for compatibility.
-func planStatusLabel(status string) string {
+func planStatusLabel(status, doneWord string) string {
 	if status == "here" {
-		return "migrated"
+		return doneWord
 	}
 	return status
 }

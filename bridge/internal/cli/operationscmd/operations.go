@@ -48,6 +48,8 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List operations, newest first",
+		Long: `List operations, newest first. A change has succeeded if the API server accepted it. Its workload
+can still fail to start; "fairlead application list" shows the health of workloads.`,
 		Example: `  fairlead operations list --account prod-eu --changes --since 7d
   fairlead operations list --execution 01JD4Y8Q2M7V5T0B3N6K9W1XZC
   fairlead operations list --outcome failed -o wide`,

@@ -21,7 +21,7 @@ import (
 func NewCommand(o *cmdutil.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show the status of a bridge and a summary of account health",
+		Short: "Show the problems of the installation and a summary of account health",
 		Long: `Show the problems of the installation, each with its severity and the next command. The output also
 includes the bridge's version, CA pin and cache mode, a summary of account health, and the agents
 that are connected to this bridge. Run "fairlead agent list" to see the agents of all bridges.

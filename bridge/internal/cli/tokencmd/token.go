@@ -36,7 +36,8 @@ func createTokenCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "create --accounts PATTERN,…",
 		Short: "Create an enrollment token or a user token",
 		Args:  cmdutil.RangeArgs(0, 0),
-		Long: `Create a token. The token is shown only once.
+		Long: `Create a token. The token is shown only once. To add a single cluster, use "fairlead agent join",
+which creates the token for you.
 
 By default, this creates an enrollment token, which lets an agent serve only the accounts that match
 --accounts. The agent exchanges the token for a 24-hour certificate each time it starts, so keep the

@@ -56,11 +56,11 @@ func returnAccount(ctx context.Context, client cmdutil.AdminClient, name string)
 func printReturn(out io.Writer, name string, response *adminv1.ReleaseAccountResponse, isPolling bool) {
 	switch {
 	case cmdutil.IsBuiltInReturn(response.GetBuiltInReturn()):
-		fmt.Fprintf(out, "Released account %s (cache kept).\n", name)
+		fmt.Fprintf(out, "Moved account %s back (cache kept).\n", name)
 		cmdutil.PrintBuiltInReturn(out, name, response)
 	case isPolling:
-		fmt.Fprintf(out, "Released account %s.\n", name)
+		fmt.Fprintf(out, "Removed account %s.\n", name)
 	default:
-		fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", name, response.GetRowsDeleted())
+		fmt.Fprintf(out, "Removed account %s (%d cache rows deleted).\n", name, response.GetRowsDeleted())
 	}
 }

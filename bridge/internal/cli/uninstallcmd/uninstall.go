@@ -42,7 +42,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Short: "Remove Fairlead from Clouddriver's database",
 		Long: `Remove Fairlead from Clouddriver's database in three steps:
 
-  1. While the bridges are running, use --accounts to return every account to the built-in
+  1. While the bridges are running, use --accounts to move every account back to the built-in
      Kubernetes provider and delete Fairlead's cached data.
   2. Remove the plugin and the bridges from the Clouddriver pods. With Halyard, use --halyard to
      revert its files, and run "hal deploy apply".
@@ -57,7 +57,7 @@ those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PA
 
 In polling mode, Clouddriver writes its own cache, so no step reads or deletes cached data. For
 --tables and --check, set FAIRLEAD_CACHE_MODE=polling unless the configuration has the mode.`,
-		Example: `  # Release all accounts while the bridges are running
+		Example: `  # Move all accounts back while the bridges are running
   fairlead uninstall --accounts --yes
 
   # Remove the plugin and the bridge from Halyard's files
@@ -99,7 +99,8 @@ In polling mode, Clouddriver writes its own cache, so no step reads or deletes c
 		},
 	}
 	flags := c.Flags()
-	flags.BoolVar(&accounts, "accounts", false, "return all accounts to the built-in Kubernetes provider (requires a running bridge)")
+	flags.BoolVar(&accounts, "accounts", false,
+		"move all accounts back to the built-in Kubernetes provider (requires a running bridge)")
 	flags.StringVar(&halyardDir, "halyard", "", "remove Fairlead from the files in this Halyard directory, after a backup")
 	flags.BoolVar(&tables, "tables", false, "drop Fairlead's tables (all bridges must be stopped)")
 	flags.BoolVar(&check, "check", false, "list what remains in the database")
@@ -158,7 +159,7 @@ func returnAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) e
 		}
 	}
 	if len(failed) > 0 {
-		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n",
+		fmt.Fprintf(out, "Moved back or removed %s; %d failed. Run the same command again to retry.\n",
 			english.Pluralize(returned, "account"), len(failed))
 		return errors.Join(failed...)
 	}
@@ -167,7 +168,8 @@ func returnAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) e
 		next = "FAIRLEAD_CACHE_MODE=polling " + next
 		fmt.Fprint(out, pollingNotice)
 	}
-	fmt.Fprintf(out, "Released %s. Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n  %s\n",
+	fmt.Fprintf(out, "Moved back or removed %s.\n"+
+		"Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n  %s\n",
 		english.Pluralize(returned, "account"), next)
 	return nil
 }

@@ -70,7 +70,18 @@ func explainFailure(isMutation bool, failure *linkv1.Failure) *linkv1.BlockedCha
 		return nil
 	}
 	return &linkv1.BlockedChange{ReasonCode: string(reasoncode.RequestFailed), Message: message,
-		Fix: "check the API server, its etcd and webhooks, and any proxy between the agent and the API server"}
+		Fix: suggestServerFaultFix(failure)}
+}
+
+// suggestServerFaultFix names the likeliest cause first. The record is dropped if reads fail too, and admission
+// webhooks delay only changes. The API server does not name the webhook if the request's own deadline ends first.
+func suggestServerFaultFix(failure *linkv1.Failure) string {
+	if failure.GetCode() == http.StatusGatewayTimeout {
+		return "look for a slow admission webhook with " +
+			`"kubectl get mutatingwebhookconfigurations,validatingwebhookconfigurations". ` +
+			"If there is none, check the API server's etcd and the timeout of any proxy"
+	}
+	return "check the API server, its etcd and webhooks, and any proxy between the agent and the API server"
 }
 
 // describeServerFault returns "" unless no manifest can cause the failure. Status 500 does not qualify, because the API

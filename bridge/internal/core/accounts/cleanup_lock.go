@@ -53,7 +53,7 @@ func (r *Registry) BlockNewAccounts(ctx context.Context, onHeld func(leaving []A
 	}
 	for name, ret := range r.copyReturns() {
 		if ret.IsPending() && ret.Outcome != store.ReturnWithoutBuiltIn {
-			return fmt.Errorf("account %q is returning to the built-in provider", name)
+			return fmt.Errorf("account %q is moving back to the built-in provider", name)
 		}
 	}
 	leaving, err := r.loadAccountsBeingRemoved(ctx)

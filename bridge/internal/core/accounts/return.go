@@ -154,7 +154,7 @@ func (r *Registry) returnAccount(ctx context.Context, name string, cause store.R
 			return r.builtIn.Refresh(ctx)
 		}
 	}
-	return fmt.Errorf("account %q has not returned to the built-in provider yet, because %s; %w", name,
+	return fmt.Errorf("account %q has not moved back to the built-in provider yet, because %s; %w", name,
 		describeWait(r.returnOf(name).Phase), ErrReturnPending)
 }
 

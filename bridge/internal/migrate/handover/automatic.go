@@ -179,7 +179,7 @@ func (s *Service) Complete(ctx context.Context, name string) error {
 	if err == nil || errors.Is(err, builtin.ErrCannotConfirm) {
 		return nil
 	}
-	return reasoncode.Unverified.Wrap(fmt.Errorf("the handover of account %q has not finished, and continues: %w",
+	return reasoncode.Unverified.Wrap(fmt.Errorf("the move of account %q has not finished, and continues: %w",
 		name, err))
 }
 

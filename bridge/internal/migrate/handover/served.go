@@ -77,7 +77,8 @@ func (s *Service) DiagnoseCopy(ctx context.Context, declared *linkv1.Account, de
 		return d.Subject != inherit.DefaultNamespace
 	})
 	for i := range c.Differences {
-		c.Differences[i].Fix = "set the namespace in the kubeconfig's context, or roll back and adopt the account again"
+		c.Differences[i].Fix = "set the namespace in the kubeconfig's context, " +
+			"or move the account back and then move it again"
 	}
 	return c
 }

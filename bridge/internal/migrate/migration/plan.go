@@ -227,7 +227,7 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 			"the Armory Scale Agent also has this account, and its definition takes precedence over Clouddriver's",
 			"run fairlead migrate armory --plan --accounts "+shell.Quote(s.Name))
 	case f.ReturnedAccounts[s.Name]:
-		return s.markBlocked(reasoncode.Released, "the account was released to the built-in Kubernetes provider",
+		return s.markBlocked(reasoncode.Released, "the account was moved back to the built-in provider",
 			"run fairlead account resume "+shell.Quote(s.Name))
 	case inTable && definitions.IsDeleting(armoryAccount.Status):
 		return s.markBlocked(reasoncode.Terminating,
@@ -372,6 +372,9 @@ func (f PlanInput) planMigratedAccount(s Step, record store.WaveAccount, drift s
 		s.Notes = append(s.Notes, drift+"; Fairlead keeps the account as it was migrated")
 	}
 	s.Status, s.TargetState = NoChange, fmt.Sprintf("migrated in wave %d", record.WaveID)
+	if f.Scope.FromClouddriver {
+		s.TargetState = fmt.Sprintf("moved in wave %d", record.WaveID)
+	}
 	switch {
 	case record.CachingSuspended && f.Scope.PrepareOnly:
 		s.TargetState += ", prepared"

@@ -234,7 +234,7 @@ func TestPlan_Verdicts(t *testing.T) {
 		}), Ready, intentCreate, "polled by Clouddriver"},
 		{"released", newPlanInput(func(f *PlanInput) {
 			f.ReturnedAccounts["a"] = true
-		}), Blocked, "", "was released|fairlead account resume a"},
+		}), Blocked, "", "was moved back|fairlead account resume a"},
 		{"already exists", newPlanInput(withExisting("ACTIVE", "api", nil)), NoChange, "",
 			"already a dynamic account (ACTIVE)"},
 		{"exists and is inactive", newPlanInput(withExisting("INACTIVE", "api", nil)), Ready, intentActivate,

@@ -199,7 +199,7 @@ func (c *CachingHandler) validateResync(name, kind string) error {
 	}
 	if _, isReturning := c.Registry.Returning()[name]; isReturning {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"account %q is returning to Clouddriver's built-in provider, whose first poll updates the cache", name))
+			"account %q is moving back to Clouddriver's built-in provider, whose first poll updates the cache", name))
 	}
 	if since, isReturned := c.Registry.ReturnedAccounts()[name]; isReturned {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(

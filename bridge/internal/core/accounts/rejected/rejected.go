@@ -61,7 +61,7 @@ func (a Account) String() string {
 	}
 	if a.IsWaiting && len(a.Blockers) == 0 {
 		// The stored reason can still be that of a return that has just ended.
-		return fmt.Sprintf("agent %s is waiting for the handover of built-in account %q", a.Agent, a.Name)
+		return fmt.Sprintf("agent %s is waiting for the move of built-in account %q", a.Agent, a.Name)
 	}
 	if a.IsWaiting {
 		return fmt.Sprintf("agent %s is waiting: %s", a.Agent, a.Reason)
