@@ -35,7 +35,7 @@ deploymentEnvironment:
         port: 9091
         # Shared with the Clouddriver container. Holds the secret that authenticates the plugin to the bridge.
         mountPath: /var/run/fairlead
-        # The encryption key and the database password. To create this Secret, see docs/install/README.md.
+        # The encryption key and the database password. To create this Secret, see docs/guides/install.md.
         secretVolumeMounts:
           - secretName: fairlead-keys
             mountPath: /etc/fairlead

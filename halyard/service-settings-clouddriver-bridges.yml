@@ -1,4 +1,4 @@
-# For standalone bridges (docs/install/standalone-bridges.md), copy to ~/.hal/default/service-settings/clouddriver.yml.
+# For standalone bridges (docs/reference/installation.md#standalone-bridges), copy to ~/.hal/default/service-settings/clouddriver.yml.
 kubernetes:
   volumes:
     # The init container copies the plugin to this volume.

@@ -2,7 +2,7 @@
 kubernetes:
   volumes:
     # The init container copies the plugin to this volume, which is mounted at Halyard's plugins-root-path.
-    # If you use other plugins, see docs/install/README.md#other-plugins
+    # If you use other plugins, see docs/reference/installation.md#other-plugins
     - id: fairlead-plugin
       type: emptyDir
       mountPath: /opt/clouddriver/plugins

@@ -57,7 +57,7 @@ jobs:
       - run: apt-get update && apt-get install --yes --no-install-recommends jq
       - name: Fetch the commit of Spinnaker that the quick start uses
         run: |
-          commit=$(grep -oP 'spinnaker/spinnaker \K[0-9a-f]{40}' docs/quickstart.md)
+          commit=$(grep -oP 'spinnaker/spinnaker \K[0-9a-f]{40}' docs/guides/new-spinnaker.md)
           git init --quiet --bare "$FAIRLEAD_SPINNAKER_CLONE"
           git -C "$FAIRLEAD_SPINNAKER_CLONE" fetch --depth 1 https://github.com/spinnaker/spinnaker "$commit:refs/heads/main"
       - run: make test-all ONLY=quickstart

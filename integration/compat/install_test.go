@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// The test follows docs/install/upgrade.md from the output of an earlier release, on a real API server.
+// The test follows docs/guides/upgrade.md from the output of an earlier release, on a real API server.
 func TestInstall_UpgradesAndRollsBackFromEarlierOutput(t *testing.T) {
 	t.Parallel()
 	all := readReleases(t)

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	guidePath     = "../../docs/deploy/pipeline.md"
+	guidePath     = "../../docs/groups/pipeline.md"
 	openStatus    = ".execution.show-details " + executionStatus
 	stageHeading  = ".pipeline-stage-config-heading"
 	pipelinesLink = `a[href*="/` + application + `/executions"]`

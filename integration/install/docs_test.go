@@ -10,8 +10,8 @@ import (
 )
 
 // guides lists the pages whose commands the tests run, in page order.
-var guides = []string{installGuide, "docs/install/standalone-bridges.md", "docs/install/high-availability.md",
-	"halyard/README.md", operatorGuide, "docs/install/upgrade.md"}
+var guides = []string{installGuide, "docs/reference/installation.md", "docs/guides/production.md",
+	"halyard/README.md", operatorGuide, "docs/guides/upgrade.md"}
 
 // runnableBlocks returns the shell blocks of a page that are marked to be run. It returns an error if any other block
 // lacks a reason for not being run.

@@ -66,7 +66,7 @@ type fleetMove struct {
 	before map[string]accountDetails
 }
 
-// TestFleet_MovesWithOneTemplate follows the fleet path of docs/administer/move-accounts.md.
+// TestFleet_MovesWithOneTemplate follows the fleet path of docs/guides/move-accounts.md.
 func TestFleet_MovesWithOneTemplate(t *testing.T) {
 	f := newFleetMove(t)
 	f.expectSameBehavior(t, "built-in")

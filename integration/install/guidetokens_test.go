@@ -16,7 +16,7 @@ func (x *fixture) testGuideTokens(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root: to mount a pod's service account")
 	}
-	const namespace, migration = "guide-tokens", "docs/install/migrate-from-armory.md"
+	const namespace, migration = "guide-tokens", "docs/guides/migrate-from-armory.md"
 	chart, err := filepath.Abs(chartDirectory)
 	must.NoError(t, err)
 	x.createNamespace(t, namespace)
@@ -25,7 +25,7 @@ func (x *fixture) testGuideTokens(t *testing.T) {
 		"spin-clouddriver-grpc.spinnaker.svc:9091", x.bridge.Agents, "rm token.json", "jq -r .id token.json",
 		"-f values.yaml", fmt.Sprintf("-f values.yaml --set bridge.address=%s,bridge.caPin=%s", x.bridge.Agents, pin))
 	for name, script := range map[string]string{
-		"fairlead-agent-adopted": indentedBlock(t, "docs/administer/dynamic-accounts.md", "token create"),
+		"fairlead-agent-adopted": indentedBlock(t, "docs/reference/dynamic-accounts.md", "token create"),
 		"fairlead-agent": "echo 'config: {kubernetes: {accounts: [{name: staging, serviceAccount: true}]}}' | " +
 			"fairlead migrate values - >values.yaml\n" + indentedBlock(t, migration, "token create --accounts") +
 			indentedBlock(t, migration, "helm upgrade"),

@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-const valuesGuide = "docs/install/agent-values.md"
+const valuesGuide = "docs/reference/accounts.md"
 
 // indentedBlock returns the first indented code block of a page that contains text.
 func indentedBlock(t *testing.T, page, text string) string {

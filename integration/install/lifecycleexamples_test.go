@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	lifecycleGuide    = "docs/install/cluster-lifecycle.md"
+	lifecycleGuide    = "docs/guides/clusters.md"
 	lifecycleExamples = "../../docs/install/cluster-lifecycle"
 	exampleRegion     = "eu"
 )

@@ -23,7 +23,7 @@ import (
 const (
 	// spinnakerCloneVariable names a clone of Spinnaker's repository, which stands in for GitHub.
 	spinnakerCloneVariable = "FAIRLEAD_SPINNAKER_CLONE"
-	// quickstartTag is the tag in docs/quickstart/kustomization.yml.
+	// quickstartTag is the tag in docs/guides/quickstart/kustomization.yml.
 	quickstartTag = "2026.2.6"
 	// quickstartGate is where the page forwards Gate to.
 	quickstartGate        = "127.0.0.1:8084"

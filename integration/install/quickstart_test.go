@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	installGuide = "docs/install/README.md"
+	installGuide = "docs/guides/install.md"
 	// guideAccount is the name of the account, and of its kubeconfig context, in the install guide.
 	guideAccount = "prod-eu"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-const quickstartPage = "docs/quickstart.md"
+const quickstartPage = "docs/guides/new-spinnaker.md"
 
 // pageStep is a block of commands, and the indented output that directly follows it.
 type pageStep struct{ commands, output string }

@@ -232,7 +232,7 @@ func TestInstall_KubectlNeverReplacesOrPrunesTheKey(t *testing.T) {
 	kubectl(append(prune, install("--offline", "--existing-key"))...)
 	expectKey("an offline upgrade with --prune")
 
-	// The rotation in docs/secure/key-rotation.md recreates the Secret with another type.
+	// The rotation in docs/guides/security.md#rotate-the-encryption-key recreates the Secret with another type.
 	rotated := filepath.Join(t.TempDir(), "secret.json")
 	for _, arguments := range [][]string{
 		{"get", "secret", "fairlead-keys", "-o", "json"},

@@ -171,7 +171,7 @@ func (p *spinnakerPod) runInitContainers() error {
 	return nil
 }
 
-// createPluginCertificate waits for a ready bridge, and creates the plugin's certificate as docs/install/README.md
+// createPluginCertificate waits for a ready bridge, and creates the plugin's certificate as docs/guides/install.md
 // describes.
 func (p *spinnakerPod) createPluginCertificate() error {
 	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)

@@ -41,7 +41,7 @@ type handoverFixture struct {
 	gate      *testenv.REST
 }
 
-// TestHandover_IsInvisibleToPipelines follows docs/administer/move-accounts.md while a developer uses the account.
+// TestHandover_IsInvisibleToPipelines follows docs/guides/move-accounts.md while a developer uses the account.
 func TestHandover_IsInvisibleToPipelines(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) { testHandover(t, newHandoverFixture(t, version)) })

@@ -59,7 +59,7 @@ func (s verificationSuite) readFile(path string) string {
 // example returns the Job in a section of the manual.
 func (s verificationSuite) example(title string, pairs ...string) any {
 	match := regexp.MustCompile("(?s)## Example: " + title + ".*?```yaml\n(.*?)```").
-		FindStringSubmatch(s.readFile("../../docs/deploy/verification.md"))
+		FindStringSubmatch(s.readFile("../../docs/groups/README.md"))
 	if match == nil {
 		s.t.Fatalf("the manual has no example %q", title)
 	}

@@ -1,6 +1,6 @@
 // Package parity compares the cached views in Clouddriver's REST API for two kinds of accounts on the same cluster:
 // those that Clouddriver polls with kubectl, and those of an agent. README.md lists the views, and
-// docs/reference/parity.md lists the intentional differences.
+// docs/reference/caching.md#differences-from-the-built-in-provider lists the intentional differences.
 package parity
 
 import (

@@ -46,7 +46,7 @@ func TestVersion_AppearsInOneFile(t *testing.T) {
 	version := regexp.MustCompile(`(?:^|[^0-9.])` + regexp.QuoteMeta(release.Version) + `(?:$|[^0-9.]|\.(?:$|[^0-9]))`)
 	include := func(name string) bool {
 		// Module files list the versions of dependencies, and "make record" stores the output of each release.
-		allowed := []string{"CHANGELOG.md", "docs/install/upgrade.md", "integration/compat/releases.txt"}
+		allowed := []string{"CHANGELOG.md", "docs/guides/upgrade.md", "integration/compat/releases.txt"}
 		isModuleFile := path.Base(name) == "go.mod" || path.Ext(name) == ".sum"
 		return !slices.Contains(allowed, name) && !isModuleFile && !strings.Contains(name, release.Version)
 	}
@@ -65,7 +65,7 @@ func TestVersion_AppearsInOneFile(t *testing.T) {
 func TestReleases_AreInTheManualAndPrecedeVersion(t *testing.T) {
 	releases, err := os.ReadFile(root + "integration/compat/releases.txt")
 	must.NoError(t, err)
-	manual, err := os.ReadFile(root + "docs/install/release.md")
+	manual, err := os.ReadFile(root + "docs/reference/installation.md")
 	must.NoError(t, err)
 	for line := range strings.Lines(string(releases)) {
 		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -73,7 +73,7 @@ func TestReleases_AreInTheManualAndPrecedeVersion(t *testing.T) {
 			t.Errorf("%s is released; set the next version in internal/release/release.go", version)
 		}
 		if row := "| " + version + " | `" + commit + "` |"; !strings.Contains(string(manual), row) {
-			t.Errorf("docs/install/release.md lacks the row %s", row)
+			t.Errorf("docs/reference/installation.md lacks the row %s", row)
 		}
 	}
 }

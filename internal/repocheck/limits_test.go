@@ -32,9 +32,9 @@ The [bridge configuration reference](bridge-configuration.md) lists the defaults
 	fixedLimitsHeader = `
 ## Fixed limits
 
-The following limits are not configurable. Groups have further limits on [their number](rollouts.md#settings),
-[capacity](rollouts.md#capacity), [values](values.md#limits), [diffs](comparison.md#limits), and
-[rollbacks](rollbacks.md#stored-state).
+The following limits are not configurable. Groups have further limits on [their number](../groups/reference.md#settings),
+[capacity](../groups/reference.md#capacity), [values](../groups/reference.md#value-limits), [diffs](../groups/syncs.md#diff-limits), and
+[rollbacks](../groups/rollbacks.md#stored-state).
 `
 	// comparisonSection uses ~ in place of the backtick, which a raw string cannot contain.
 	comparisonSection = `
@@ -55,7 +55,7 @@ Names of accounts and groups can contain spaces, non-ASCII letters and punctuati
 The built-in provider has no limit on the length of an account name, the size of an account, a resource or an operation,
 or the number of accounts, kinds, applications and relationships. Fairlead limits them because all accounts share a
 bridge. The agent also rejects malformed namespace and kind names and empty role lists, which would have no effect or
-leave an account open. Dynamic accounts have [further restrictions](../administer/dynamic-accounts.md).
+leave an account open. Dynamic accounts have [further restrictions](dynamic-accounts.md).
 `
 )
 

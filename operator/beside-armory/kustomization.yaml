@@ -1,7 +1,7 @@
 # Runs Fairlead alongside the Armory Scale Agent plugin, which keeps port 9091 and the spin-clouddriver-grpc Service.
 # List this component after ../spinnakerservice in the same kustomization, and replace that component's service.yml
 # with ../service-beside-armory.yml.
-# See docs/install/migrate-from-armory.md.
+# See docs/guides/migrate-from-armory.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:

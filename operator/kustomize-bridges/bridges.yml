@@ -1,4 +1,4 @@
-# Standalone bridges. The Clouddriver plugin connects to them with mutual TLS. See docs/install/standalone-bridges.md.
+# Standalone bridges. The Clouddriver plugin connects to them with mutual TLS. See docs/reference/installation.md#standalone-bridges.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -80,7 +80,7 @@ spec:
         # Stores the admin API token.
         - name: fairlead
           emptyDir: {}
-        # The encryption key and the database password. To create this Secret, see docs/install/README.md.
+        # The encryption key and the database password. To create this Secret, see docs/guides/install.md.
         - name: fairlead-keys
           secret: {secretName: fairlead-keys, defaultMode: 0440}
         # The pod can start without this ConfigMap.

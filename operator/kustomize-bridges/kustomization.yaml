@@ -1,4 +1,4 @@
-# The Fairlead component for spinnaker-kustomize, with standalone bridges. See docs/install/standalone-bridges.md.
+# The Fairlead component for spinnaker-kustomize, with standalone bridges. See docs/reference/installation.md#standalone-bridges.
 # List it under components: in a kustomization that has yours under resources:, as `fairlead install --base` does.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

@@ -86,7 +86,7 @@ spec:
         # Stores the secret that the plugin and the bridge share, and the last known account list.
         - name: fairlead
           emptyDir: {}
-        # The encryption key and the database password. To create this Secret, see docs/install/README.md.
+        # The encryption key and the database password. To create this Secret, see docs/guides/install.md.
         - name: fairlead-keys
           secret: {secretName: fairlead-keys, defaultMode: 0440}
         # The pod can start without this ConfigMap.

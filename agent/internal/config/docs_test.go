@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "regenerate the documentation and golden
 const pageHeader = "# Agent configuration\n\n" +
 	"Specify the configuration file with `fairlead-agent --config FILE`. Without the flag, the agent looks for `fairlead-agent.yml` in `/opt/fairlead/config` and `/opt/armory/config`, for `/opt/armory/config/armory-agent.yml`, and for `/opt/spinnaker/config/kubesvc.yml`.\n" +
 	"A file with the suffix `-local`, such as `fairlead-agent-local.yml`, overrides settings in the main file. Run `fairlead-agent config check` to validate the configuration.\n\n" +
-	"An Armory Scale Agent configuration works [unchanged](../install/migrate-from-armory.md#2-install-fairlead-agents). Unknown settings are rejected. If one account is invalid, the agent rejects that account and serves the others.\n\n" +
+	"An Armory Scale Agent configuration works [unchanged](../guides/migrate-from-armory.md#2-install-fairlead-agents). Unknown settings are rejected. If one account is invalid, the agent rejects that account and serves the others.\n\n" +
 	"You can keep the enrollment token and the CA pin out of the configuration file. Set the environment variables `FAIRLEAD_TOKEN` and `FAIRLEAD_PIN`, or mount a Secret with the keys `token` and `pin` at `/etc/fairlead/token`.\n\n" +
 	"A minimal configuration:\n\n" +
 	"    clouddriver:\n" +
@@ -39,8 +39,8 @@ const pageHeader = "# Agent configuration\n\n" +
 var pageSections = []struct{ title, prefix, note string }{
 	{"Bridges: `clouddriver`", "clouddriver.", ""},
 	{"Accounts: `kubernetes.accounts`", "kubernetes.accounts[].", "These settings apply to each account and have the same meaning as in Clouddriver. " +
-		"An account that has replaced a built-in account [inherits its settings](handover.md#differences) instead of these defaults."},
-	{"Secrets: `secrets`", "secrets.", "See [Credentials](../administer/credentials.md) for examples."},
+		"An account that has replaced a built-in account [inherits its settings](accounts.md#differences) instead of these defaults."},
+	{"Secrets: `secrets`", "secrets.", "See [Credentials](credentials.md) for examples."},
 	{"Other settings", "", ""},
 }
 
@@ -61,7 +61,7 @@ func TestConfigurationPage_IsUpToDate(t *testing.T) {
 		delete(docs, path)
 		description := m.description
 		if k.allowsReference && !strings.Contains(description, "reference") {
-			description += " Accepts a [secret reference](../administer/credentials.md)."
+			description += " Accepts a [secret reference](credentials.md)."
 		}
 		index := slices.IndexFunc(pageSections, func(g struct{ title, prefix, note string }) bool {
 			return strings.HasPrefix(path, g.prefix)

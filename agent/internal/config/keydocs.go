@@ -54,7 +54,7 @@ func bridgeKeyDocs() map[string]keyDoc {
 func accountKeyDocs() map[string]keyDoc {
 	return map[string]keyDoc{
 		"name":                              {"", "Account name in Spinnaker. Required."},
-		"kubeconfigFile":                    {"", "Path to the cluster's kubeconfig, or a [secret reference](../administer/credentials.md)."},
+		"kubeconfigFile":                    {"", "Path to the cluster's kubeconfig, or a [secret reference](credentials.md)."},
 		"server":                            {"", "If set, the kubeconfig must have this API server address. Ignored with `serviceAccount`."},
 		"kubeconfigContents":                {"", "Alternative setting for a secret reference to the kubeconfig. An inline kubeconfig is rejected."},
 		"serviceAccount":                    {"`false`", "Use the agent's service account to access the cluster that the agent runs in, instead of a kubeconfig."},
@@ -86,7 +86,7 @@ func accountKeyDocs() map[string]keyDoc {
 		"customResources[].namespaced":         {"`true`", "Whether the custom resource is namespaced."},
 		"cachingPolicies[].kubernetesKind":     {"", "Kind that the caching policy applies to."},
 		"cachingPolicies[].maxEntriesPerAgent": {"", "Maximum number of resources of this kind that Clouddriver shows."},
-		"labels":                               {"none", "Labels that [groups](../deploy/groups.md) use to select the account."},
+		"labels":                               {"none", "Labels that [groups](../groups/README.md) use to select the account."},
 		"rawResourcesEndpointConfig":           {"all kinds", "Kinds to include in (`kindExpressions`) or exclude from (`omitKindExpressions`) Clouddriver's raw resources endpoint."},
 	}
 }
@@ -125,13 +125,13 @@ func otherKeyDocs() map[string]keyDoc {
 		"kubernetes.reconnectTimeoutMs": {"`5000`", "Delay before the agent reconnects after a bridge connection closes, in milliseconds."},
 		"kubernetes.watchCheckSeconds": {"`120`", "Interval between [checks of each watch](caching.md#watch-checks) " +
 			"against the cluster, in seconds. 0 disables the checks."},
-		"kubernetes.cacheFields": {"`full`", "`reduced` sends [only the fields that are read](../secure/data.md) to " +
+		"kubernetes.cacheFields": {"`full`", "`reduced` sends [only the fields that are read](data.md) to " +
 			"the cache, and `full` sends whole manifests. New installations set `reduced`."},
 		"kubernetes.execPlugins": {"none", "Exec plugins that kubeconfigs are allowed to run, by name or path. " +
-			"See [credentials](../administer/credentials.md#other-exec-plugins)."},
+			"See [credentials](credentials.md#other-exec-plugins)."},
 		"kubernetes.impersonate.enabled": {"`false`", "Run operations as the Spinnaker user who requested them, " +
 			"so that the cluster's RBAC and audit log apply to that user. " +
-			"See [security](../secure/README.md#users-in-the-kubernetes-audit-log)."},
+			"See [security](access.md#impersonation)."},
 		"kubernetes.impersonate.prefix": {"", "Prefix for impersonated user names, such as `spinnaker:`."},
 		"kubernetes.impersonate.groups": {"none", "Kubernetes groups of the impersonated users."},
 		"kubernetes.serverSideApply.enabled": {"`allowed`", "When to use server-side apply: `always`, `never` or `allowed`. " +
@@ -162,10 +162,10 @@ func otherKeyDocs() map[string]keyDoc {
 		"prometheus.replacedNames":           {"`false`", "Also export metrics under their Armory Scale Agent names."},
 		"pprof.enabled":                      {"`false`", "Serve Go pprof profiles."},
 		"pprof.port":                         {"`6060`", "Port of the pprof endpoint."},
-		"dynamicAccountsEnabled":             {"`true`", "Accept [dynamic accounts](account-rules.md#agent-selection). Set it to `false` for an agent that must not receive other clusters' credentials."},
+		"dynamicAccountsEnabled":             {"`true`", "Accept [dynamic accounts](dynamic-accounts.md#agent-selection). Set it to `false` for an agent that must not receive other clusters' credentials."},
 		"clouddriver.dynamicAccountsEnabled": {"`true`", "Alias for `dynamicAccountsEnabled`. If either is `false`, the agent accepts no dynamic accounts."},
 		"kubernetes.dynamicAccountsOnly":     {"`false`", "Ignore `kubernetes.accounts`, and serve only dynamic accounts."},
 		"timeoutSeconds":                     {"`0`", "Timeout for each API server request except watches, in seconds. 0 disables the timeout."},
-		"zoneId":                             {"see [migration](../install/migrate-from-armory.md#2-install-fairlead-agents)", "Zone of the agent. Replicas of an agent share a zone, and [dynamic accounts](account-rules.md#agent-selection) can be assigned by zone."},
+		"zoneId":                             {"see [migration](../guides/migrate-from-armory.md#2-install-fairlead-agents)", "Zone of the agent. Replicas of an agent share a zone, and [dynamic accounts](dynamic-accounts.md#agent-selection) can be assigned by zone."},
 	}
 }

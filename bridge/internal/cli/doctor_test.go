@@ -208,7 +208,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 				t.Fatal(err)
 			}
 			return bridgeConfigFlag(t, d.DSN)
-		}, "key-file", "cannot decrypt the secrets in database", "docs/runbooks/lost-key.md"},
+		}, "key-file", "cannot decrypt the secrets in database", "docs/reference/recovery.md#lost-encryption-key"},
 
 		{"no SQL cache", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t, "sql.cache.enabled: false")

@@ -88,7 +88,7 @@ func (n *transcripts) compare(t *testing.T, section string) {
 }
 
 func TestDoctor_ManualExampleMatchesTranscript(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/troubleshoot/README.md")
+	page, err := os.ReadFile("../../../docs/guides/troubleshoot.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,6 +99,6 @@ func TestDoctor_ManualExampleMatchesTranscript(t *testing.T) {
 	_, example, _ := strings.Cut(string(page), "    $ fairlead doctor ")
 	example, _, ended := strings.Cut(example, "    $ echo $?\n    6\n")
 	if !ended || !strings.Contains(string(all), "    $ fairlead doctor "+example+"    $ echo $?\n    6\n") {
-		t.Errorf("docs/troubleshoot/README.md shows output that fairlead doctor does not print:\n%s", example)
+		t.Errorf("docs/guides/troubleshoot.md shows output that fairlead doctor does not print:\n%s", example)
 	}
 }

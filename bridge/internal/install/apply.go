@@ -53,7 +53,7 @@ func (r *Result) Apply(ctx context.Context, cli string, log io.Writer) error {
 		return fmt.Errorf("nothing was applied: %w; select Halyard's cluster with --context, or check it and follow the next steps", err)
 	}
 	if err := a.dryRunPods(ctx); err != nil {
-		return fmt.Errorf("nothing was applied, because %w; fix the cause (see docs/install/README.md#quotas), or follow the next steps", err)
+		return fmt.Errorf("nothing was applied, because %w; fix the cause (see docs/reference/installation.md#quotas), or follow the next steps", err)
 	}
 	err := a.deploy(ctx)
 	if err == nil {

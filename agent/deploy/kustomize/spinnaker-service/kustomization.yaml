@@ -8,13 +8,13 @@ resources:
   - ../base
 components:
   - ../components/kubeconfigs
-  # For kubeconfigs in Vault, add ../components/vault; see docs/administer/credentials.md.
+  # For kubeconfigs in Vault, add ../components/vault; see docs/reference/credentials.md.
 generatorOptions:
   # If Spinnaker deploys the agent, it must not rename the files that the running agent reloads.
   annotations: {strategy.spinnaker.io/versioned: "false"}
 configMapGenerator:
   # The name has no hash suffix, so the running agent reloads account changes. A few settings require
-  # `kubectl rollout restart`; see docs/administer/accounts.md.
+  # `kubectl rollout restart`; see docs/reference/accounts.md.
   - name: fairlead-agent
     files: [fairlead-agent.yml]
     options: {disableNameSuffixHash: true}

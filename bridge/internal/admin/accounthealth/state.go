@@ -9,7 +9,7 @@ import (
 )
 
 // State is the value of the detailed_state field of an account. A dynamic account that no agent has declared has its
-// own state in lowercase, such as "inactive". The diagram in docs/reference/account-rules.md shows every state.
+// own state in lowercase, such as "inactive". The diagram in docs/reference/accounts.md shows every state.
 type State string
 
 // These are the values of State, except for those of dynamic accounts.

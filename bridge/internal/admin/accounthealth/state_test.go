@@ -12,7 +12,7 @@ import (
 )
 
 func TestStates_AreInTheManualsDiagram(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/account-rules.md")
+	page, err := os.ReadFile("../../../../docs/reference/accounts.md")
 	must.NoError(t, err)
 	_, diagram, _ := strings.Cut(string(page), "```text\n")
 	diagram, _, _ = strings.Cut(diagram, "```")

@@ -68,7 +68,7 @@ func databaseChecks() []check {
 					env.dbInfo.Templates),
 					"start Clouddriver once with sql.enabled, sql.cache.enabled and its migration user, and make "+
 						"database.dsn and its jdbcUrl point to the same database (after a restore, see "+
-						"docs/administer/backup.md#restore) or, if its cache is in Redis, "+selectPollingFix)
+						"docs/reference/recovery.md#restore-a-backup) or, if its cache is in Redis, "+selectPollingFix)
 			}},
 		{"database-packet", "max_allowed_packet is large enough", inSQLMode(configuredDatabaseSkipReason),
 			func(_ context.Context, env *checkInput) []Finding {
@@ -136,7 +136,7 @@ func checkPrivileges(_ context.Context, env *checkInput) []Finding {
 
 // afterMigrationAdvice is the beginning of every fix that disables the Armory Scale Agent plugin. It asks the user to
 // migrate first, because disabling the plugin earlier would remove the plugin's dynamic accounts.
-const afterMigrationAdvice = "after the Armory accounts are prepared and Fairlead agents are running (see docs/install/migrate-from-armory.md), "
+const afterMigrationAdvice = "after the Armory accounts are prepared and Fairlead agents are running (see docs/guides/migrate-from-armory.md), "
 
 // isArmoryActive reports whether the Armory Scale Agent plugin serves Spinnaker while the Fairlead plugin is inactive,
 // which is expected during a migration.
@@ -221,7 +221,7 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 		}
 		return errorFinding(reasoncode.Unreachable,
 			fmt.Sprintf("the database %s is unreachable: %s", env.DatabaseAddress, reason),
-			"check that the database is running and has disk space, that database.dsn is correct, and that no network policy or firewall blocks this pod (docs/troubleshoot/outages.md lists what works until then)")
+			"check that the database is running and has disk space, that database.dsn is correct, and that no network policy or firewall blocks this pod (docs/guides/troubleshoot.md#what-works-during-an-outage lists what works until then)")
 	}
 }
 

@@ -70,5 +70,5 @@ func checkCacheLag(_ context.Context, env *checkInput) []Finding {
 	return errorFinding(reasoncode.Degraded,
 		fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", env.DatabaseAddress,
 			env.CacheLag.Round(time.Second)),
-		slowDatabaseFix(env)+" (see docs/runbooks/FairleadCacheBehind.md)")
+		slowDatabaseFix(env)+" (see docs/reference/problems.md#fairleadcachebehind)")
 }

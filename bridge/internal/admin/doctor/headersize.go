@@ -76,7 +76,7 @@ func (h *AccountsHeader) recommendedFix() string {
 		limit *= 2
 	}
 	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services and restart them "+
-		"(the files from \"fairlead install\" set %dKB, see docs/install/sizing.md)",
+		"(the files from \"fairlead install\" set %dKB, see docs/guides/production.md#sizing)",
 		headerLimitSetting, legacyHeaderLimitSetting, limit>>10, recommendedHeaderLimit>>10)
 }
 

@@ -37,7 +37,7 @@ func RunOffline(ctx context.Context, cfg *config.Config, version string, profile
 			Fix:  "set database.dsn in the format " + dsn.Formats}
 		if errors.Is(err, store.ErrCAFile) {
 			findings.Check = "database-ca"
-			findings.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/install/databases.md)"
+			findings.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/reference/databases.md)"
 		}
 		return append([]Finding{findings}, Run(ctx, target)...)
 	}
@@ -90,7 +90,7 @@ func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Fin
 			Text: fmt.Sprintf("key file %s cannot decrypt the secrets in database %s: %v", cfg.KeyFile, s.Address(),
 				err),
 			Fix: "use a separate database for each Spinnaker, and the same key file for all of its bridges " +
-				"(if the file is lost, see docs/runbooks/lost-key.md)",
+				"(if the file is lost, see docs/reference/recovery.md#lost-encryption-key)",
 		}}
 	case err != nil:
 		return []Finding{{

@@ -183,7 +183,7 @@ func checkFairleadPlugin(_ context.Context, env *checkInput) []Finding {
 			p.Name,
 		),
 		"run \"fairlead install\" and apply the files that it writes, or with Halyard, add the snippet to Clouddriver's "+
-			"profile (see docs/install/README.md)",
+			"profile (see docs/guides/install.md)",
 	)
 }
 

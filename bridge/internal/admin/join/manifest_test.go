@@ -125,7 +125,7 @@ func TestManifest_DeleteCommandSelectsExactlyOneAgent(t *testing.T) {
 	for i, manifest := range manifests {
 		check(manifest, i)
 	}
-	page, err := os.ReadFile("../../../../docs/install/upgrade.md")
+	page, err := os.ReadFile("../../../../docs/guides/upgrade.md")
 	must.NoError(t, err)
 	check(string(page), 0)
 }

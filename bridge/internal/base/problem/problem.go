@@ -23,7 +23,7 @@ const (
 
 // Finding is one result of a check.
 type Finding struct {
-	// Check is the name of the check. Names are stable, and docs/reference/doctor-checks.md lists them.
+	// Check is the name of the check. Names are stable, and docs/reference/problems.md lists them.
 	Check string
 	Level Level
 	// Text describes the result in one sentence. Fix is the remedy, or empty if none is needed.

@@ -23,7 +23,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 
 Groups are optional. A group is a Spinnaker account that deploys to many clusters in waves. Define
 groups in the bridge configuration (accounts.groups) or with "fairlead group create".
-See docs/deploy/groups.md.`,
+See docs/groups/README.md.`,
 	}
 	release := groupResetCommand(o)
 	release.Use = "release"
@@ -82,7 +82,7 @@ Rollbacks do not need a reset.`,
 
 func printGroups(w io.Writer, list []*adminv1.Group) {
 	if len(list) == 0 {
-		fmt.Fprintln(w, `No groups found. Run "fairlead group create" to create one (see docs/deploy/groups.md).`)
+		fmt.Fprintln(w, `No groups found. Run "fairlead group create" to create one (see docs/groups/README.md).`)
 		return
 	}
 	output.PrintRow(w, "GROUP", "ACCOUNTS", "WAVES", "SOURCE", "PROBLEM")

@@ -23,7 +23,7 @@ func groupRollbackCommand(o *cmdutil.Options) *cobra.Command {
 		Long: `Roll back a rollout. Each cluster that the rollout changed gets back the resources that it had
 before, and the resources that the rollout created are removed. Resources that are not shown to be
 safe to delete are kept and listed. A cluster in which a resource was edited since is left as it is.
-The dry run lists every deletion. See docs/deploy/rollback.md.
+The dry run lists every deletion. See docs/groups/rollbacks.md.
 
 ROLLOUT is an ID from "fairlead group show". The default is the newest rollout that changed
 something. Running the command again retries what was not restored; it never goes further back. If

@@ -23,7 +23,7 @@ func groupSyncCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "sync GROUP",
 		Short: "Sync member clusters to the group's last deployed state",
 		Long: `Sync member clusters to the group's last deployed state. Use this command to update clusters that
-were skipped or that joined the group after a deployment. See docs/deploy/sync.md.
+were skipped or that joined the group after a deployment. See docs/groups/syncs.md.
 
 A sync runs as a rollout and can take several minutes. The rollout starts with a dry run on every
 cluster that is out of sync. It then updates those clusters in waves, and waits for the workloads in

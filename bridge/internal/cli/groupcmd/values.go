@@ -30,7 +30,7 @@ func showValues(o *cmdutil.Options, c *cobra.Command, group string) error {
 
 func printValues(w io.Writer, response *adminv1.ListGroupValuesResponse, wide bool) {
 	if len(response.GetValues()) == 0 {
-		fmt.Fprintln(w, "No member has values. See docs/deploy/values.md.")
+		fmt.Fprintln(w, "No member has values. See docs/groups/README.md#per-cluster-values.")
 	} else {
 		output.PrintRow(w, "NAME", "VALUE", "SOURCE", "ACCOUNTS")
 	}

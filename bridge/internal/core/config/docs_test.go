@@ -64,9 +64,9 @@ Use ~accounts.policies~ to set the log level, limits, health settings and life c
 | ~limits.maxConcurrentRequests~ | 100 | Maximum number of concurrent API server requests made by operations. |
 | ~limits.maxConcurrentOperations~ | 64 | Maximum number of concurrent operations. Additional operations are queued. |
 | ~limits.inventoryRequestsPerSecond~, ~.inventoryRequestBurst~ | 40, 80 | Rate limit and burst for list and watch requests. |
-| ~health.failAfter~ | the top-level ~health.failAfter~ | How long a definite cause may last before the stage [fails](../deploy/health.md#fail-early). ~0s~ means never. |
-| ~health.logLines~ | 0 | Number of [container log lines](../deploy/health.md#log-lines) that a stage shows, up to 50. |
-| ~replaceAfter~ | never | Bind each account to one agent, and let a [rebuilt cluster](account-rules.md#rebuilt-and-deleted-clusters) take the name after the account has been disconnected for this long. At least ~30s~. ~0s~ turns off the binding. |
+| ~health.failAfter~ | the top-level ~health.failAfter~ | How long a definite cause may last before the stage [fails](../guides/deploy.md#fail-early). ~0s~ means never. |
+| ~health.logLines~ | 0 | Number of [container log lines](health-rules.md#log-lines) that a stage shows, up to 50. |
+| ~replaceAfter~ | never | Bind each account to one agent, and let a [rebuilt cluster](accounts.md#rebuilt-and-deleted-clusters) take the name after the account has been disconnected for this long. At least ~30s~. ~0s~ turns off the binding. |
 | ~removeAfter~ | ~accounts.removeAfter~ | Remove an account after it has been disconnected for this long. At least ~1m~, and at least ~replaceAfter~. ~0s~ means never. |
 
 ## Changing policies
@@ -76,7 +76,7 @@ The bridge checks its configuration file every few seconds. Changes to these set
 * ~cache.policies~. Changing kinds or filters makes the agent list the account's resources again.
 * ~accounts.policies~, ~accounts.groups~ and ~accounts.circuitBreakerPercent~.
 * ~health.failAfter~ and ~health.rules~.
-* The [identity rules of agents](../secure/agent-identity.md#change-the-rules): ~agents.certificates~, ~agents.serviceAccounts~, ~agents.tls.clientCaFile~ and ~agents.tls.clientCrlFile~.
+* The [identity rules of agents](access.md#change-the-rules): ~agents.certificates~, ~agents.serviceAccounts~, ~agents.tls.clientCaFile~ and ~agents.tls.clientCrlFile~.
 
 If the file is invalid, the bridge logs the error and keeps its previous configuration. Changes to other settings require a restart, and the bridge logs their names. Changes to environment variables also require a restart.
 `, "~", "`")

@@ -84,7 +84,7 @@ func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, r
 		return id, reencrypted, fmt.Errorf(
 			"%d secrets were %w that is not in the key file, and were left unchanged: %s. "+
 				"All other secrets are now encrypted with key %s. "+
-				"To recreate the unreadable secrets, see docs/runbooks/lost-key.md",
+				"To recreate the unreadable secrets, see docs/reference/recovery.md#lost-encryption-key",
 			len(lost), ErrWrongKey, truncate.Bytes(strings.Join(lost, ", "), 64<<10), id)
 	}
 	return id, reencrypted, nil

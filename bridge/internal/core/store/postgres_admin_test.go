@@ -30,7 +30,7 @@ func newManagedDatabase(t *testing.T, superuser *storetest.DB) *managedDatabase 
 	})
 	m := &managedDatabase{t: t, dsn: superuser.DSN}
 	admin := m.connect("dba", "postgres")
-	manual, err := os.ReadFile("../../../../docs/install/databases.md")
+	manual, err := os.ReadFile("../../../../docs/reference/databases.md")
 	must.NoError(t, err)
 	for _, statement := range regexp.MustCompile(`(?m)^    [A-Z].*;$`).FindAllString(string(manual), -1) {
 		admin.Exec(t, statement) // These create the user and the database "fairlead".

@@ -97,7 +97,7 @@ func outdatedCause(r *history.Source) string {
 		return ""
 	case r.Action == history.Deploy || r.Action == history.Create:
 		return fmt.Sprintf("rollout %s stored no manifest that is common to all members; "+
-			"see docs/deploy/sync.md", r.ID)
+			"see docs/groups/syncs.md", r.ID)
 	}
 	return r.Description + " changed it without a manifest; " + deployAdvice
 }

@@ -71,7 +71,7 @@ func (s *sources) requiredExclusions(p *Plan, agentPort string) map[string][]str
 	if !isUpgrade && s.cluster == nil && p.EncryptionKey.AlreadyExists {
 		isUpgrade = true
 		s.Warn("Cannot read the installed bridge's Istio exclusions offline. If you use Istio, keep its " +
-			"traffic.sidecar.istio.io pod annotations; see docs/install/istio.md.")
+			"traffic.sidecar.istio.io pod annotations; see docs/reference/installation.md#istio.")
 	}
 	required := map[string][]string{IstioInboundAnnotation: {peerPort}, IstioOutboundAnnotation: nil}
 	for key, port := range map[string]string{IstioInboundAnnotation: agentPort, IstioOutboundAnnotation: peerPort} {

@@ -55,7 +55,7 @@ func (r *renderer) addDeckPlugin(files FileSet) error {
 	}
 	if err := d.configureGate(); err != nil {
 		r.Warn("Cannot add the Deck plugin to Gate: %v. Fairlead works without it. To add it manually, see "+
-			"docs/install/README.md#the-deck-plugin.", err)
+			"docs/reference/installation.md#the-deck-plugin.", err)
 	} else if r.Spinnaker != nil && len(r.Spinnaker.ServiceDeployments("deck")) == 0 {
 		r.Notes = append(r.Notes, "No Deck Deployment was found. Any Deck that uses this Gate loads the Deck plugin.")
 	}

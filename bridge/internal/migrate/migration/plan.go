@@ -356,7 +356,7 @@ func (f PlanInput) blockIfArmoryActive(s Step) Step {
 		return s
 	}
 	return s.markBlocked(reasoncode.ServedByArmory, problem+", so every resource would appear twice",
-		"pass --prepare to migrate now and defer caching, or disable the Armory plugin (see docs/install/migrate-from-armory.md); if you just disabled it, pass --old-plugin-off")
+		"pass --prepare to migrate now and defer caching, or disable the Armory plugin (see docs/guides/migrate-from-armory.md); if you just disabled it, pass --old-plugin-off")
 }
 
 // planMigratedAccount plans an account that a wave already migrated. drift describes later changes in the Armory Scale

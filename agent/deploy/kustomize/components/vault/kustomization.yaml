@@ -1,4 +1,4 @@
-# Lets the agent read kubeconfigs from Vault (see docs/administer/credentials.md). List this component last.
+# Lets the agent read kubeconfigs from Vault (see docs/reference/credentials.md). List this component last.
 # Mounts the service account token for the KUBERNETES auth method. Also mounts the optional Secret fairlead-agent-vault at
 # /etc/fairlead/vault, for a CA, a token or a secret ID.
 apiVersion: kustomize.config.k8s.io/v1alpha1

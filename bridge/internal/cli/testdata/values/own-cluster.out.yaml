@@ -2,7 +2,7 @@
 
 # TODO: set caPin to the CA pin shown by `fairlead status`.
 # This is the address that the Armory agent used. While the Armory plugin is running, the bridges need a different one:
-# use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/install/migrate-from-armory.md).
+# use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/guides/migrate-from-armory.md).
 bridge:
     address: spinnaker.example.com:9091
     caPin: ""

@@ -14,7 +14,7 @@ const (
 	deniedFix = "grant the agent the list permission, or add the kind to the account's omitKinds or the namespace to " +
 		"its omitNamespaces"
 	missingFix = "check that a Clouddriver with caching enabled is running the plugin, and search its log for the " +
-		"account (see docs/runbooks/FairleadPollsFailing.md)"
+		"account (see docs/reference/problems.md#fairleadpollsfailing)"
 )
 
 // AccountProblem describes the worst problem with the polls of one account.

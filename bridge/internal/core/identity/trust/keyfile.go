@@ -42,7 +42,7 @@ func (t *Manager) findKeyFileProblem(ctx context.Context) (*KeyFileProblem, erro
 		return &KeyFileProblem{
 			Text: fmt.Sprintf("the database needs encryption key %s, which can no longer be read from the key file, so "+
 				"the bridge has the key only in memory", strings.Join(missing, ", ")),
-			Fix: fix + "docs/runbooks/lost-key.md",
+			Fix: fix + "docs/reference/recovery.md#lost-encryption-key",
 		}, nil
 	}
 	// The monitor reacts only to changes of the file. To detect a restored database, repeat the check of a restart.
@@ -52,7 +52,7 @@ func (t *Manager) findKeyFileProblem(ctx context.Context) (*KeyFileProblem, erro
 	}
 	if errors.Is(err, identity.ErrWrongKey) {
 		return &KeyFileProblem{Text: "the key file cannot decrypt the database: " + err.Error(),
-			Fix: fix + "docs/administer/backup.md"}, nil
+			Fix: fix + "docs/guides/production.md#backup-and-restore"}, nil
 	}
 	return nil, err
 }

@@ -37,7 +37,7 @@ func (m *converter) convertBridge() {
 	if address != "" {
 		comments = append(comments,
 			"This is the address that the Armory agent used. While the Armory plugin is running, the bridges need a different one:",
-			"use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/install/migrate-from-armory.md).")
+			"use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/guides/migrate-from-armory.md).")
 	}
 	bridge := map[string]any{"address": address, "caPin": ""}
 	if name := stringValue(popPath(m.agentConfig, "clouddriver", "tls", "serverName")); name != "" {

@@ -9,7 +9,7 @@ import org.springframework.core.env.Environment;
 
 /** Checks the Clouddriver settings that the plugin requires. Each problem identifies the setting to change. */
 final class Preconditions {
-  static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/install/README.md";
+  static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/guides/install.md";
   /** The schemes that the bridge's package dsn accepts. */
   private static final Pattern SUPPORTED_URL =
       Pattern.compile("(?i)jdbc:(aws-wrapper:|p6spy:|otel:|tracing:)?(mysql|mariadb|postgresql):");

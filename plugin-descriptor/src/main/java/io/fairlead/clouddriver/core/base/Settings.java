@@ -19,7 +19,7 @@ public final class Settings {
   private static final List<String> KEYS = List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile",
       "stateDir", "startTimeoutSeconds", "fastReads", "holds.enabled", "holds.timeout", "holds.max-concurrent");
   private static final String IDENTITY_GUIDE_URL =
-      "https://github.com/fairlead/fairlead/blob/main/docs/secure/agent-identity.md#the-plugins-endpoint";
+      "https://github.com/fairlead/fairlead/blob/main/docs/reference/access.md#plugin-authentication";
   private static final String DEFAULT_BRIDGE = "http://127.0.0.1:9092";
 
   /** Base URL of the bridge's plugin endpoint. */
