@@ -24,5 +24,5 @@ func TestDataPage_ListsCachedFields(t *testing.T) {
 	fmt.Fprintf(&text, "* Of the containers at any depth, it has only `%s`.\n", cachefields.ContainersOfCustomKinds)
 	fmt.Fprintf(&text, "* It lacks `metadata.resourceVersion`, and these fields at any depth: `%s`.\n",
 		strings.Join(cachefields.OmittedFromCustomKinds(), "`, `"))
-	checkSection(t, manual+"/secure/data.md", "fields", text.String())
+	checkSection(t, manual+"/reference/data.md", "fields", text.String())
 }

@@ -32,8 +32,10 @@ The [bridge configuration reference](bridge-configuration.md) lists the defaults
 	fixedLimitsHeader = `
 ## Fixed limits
 
-The following limits are not configurable. Groups have further limits on [their number](../groups/reference.md#settings),
-[capacity](../groups/reference.md#capacity), [values](../groups/reference.md#value-limits), [diffs](../groups/syncs.md#diff-limits), and
+The following limits are not configurable. Groups have further limits on
+[their number](../groups/reference.md#settings),
+[capacity](../groups/reference.md#capacity), [values](../groups/reference.md#value-limits),
+[diffs](../groups/syncs.md#diff-limits), and
 [rollbacks](../groups/rollbacks.md#stored-state).
 `
 	// comparisonSection uses ~ in place of the backtick, which a raw string cannot contain.

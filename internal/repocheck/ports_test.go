@@ -27,19 +27,19 @@ type listenPort struct {
 
 const (
 	bridgeProgram, agentProgram = "bridge", "agent"
-	portsPage                   = manual + "/secure/README.md"
+	portsPage                   = manual + "/guides/security.md"
 	noAuthentication            = "none"
 )
 
 // listenPorts lists all ports. The diagram shows the first two between the agent and the bridge.
 var listenPorts = []listenPort{
 	{bridgeProgram, 9091, "agents", "TLS", "TLS; the agent pins the bridge CA",
-		"[enrollment token, certificate or service account token](agent-identity.md)"},
+		"[enrollment token, certificate or service account token](../reference/access.md#agent-identity)"},
 	{bridgeProgram, 9092, "Clouddriver plugin", "loopback or mutual TLS", "none on loopback, otherwise mutual TLS",
-		"[shared secret or client certificate](agent-identity.md#the-plugins-endpoint)"},
+		"[shared secret or client certificate](../reference/access.md#plugin-authentication)"},
 	{bridgeProgram, 9093, "other bridges", "mutual TLS", "mutual TLS 1.3", "bridge certificate"},
 	{bridgeProgram, 8082, "CLI, console, probes", "HTTPS", "HTTPS; HTTP is allowed from localhost",
-		"[user token or single sign-on](users.md); none for probes"},
+		"[user token or single sign-on](#3-give-users-their-own-roles); none for probes"},
 	{bridgeProgram, 9094, "Prometheus", "HTTP", "none", noAuthentication},
 	{agentProgram, 8082, "probes, kubectl port-forward", "HTTP", "none", noAuthentication},
 	{agentProgram, 8008, "Prometheus", "HTTP", "none", noAuthentication},
