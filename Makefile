@@ -34,7 +34,7 @@ endif
 
 ifeq ($(origin BASE),command line)
 ifneq ($(filter dist push,$(MAKECMDGOALS)),)
-$(error BASE applies only to make images; to publish the agent on another base, see "Other exec plugins" in docs/reference/credentials.md)
+$(error BASE applies only to make images; to publish the agent on another base, see docs/reference/credentials.md#other-exec-plugins)
 endif
 endif
 

@@ -51,7 +51,8 @@ func TestWrongKey_DistinguishesAnotherInstallation(t *testing.T) {
 			c.Cache.Mode = test.mode
 			for source, text := range explainFailedStart(t, c) {
 				isReported := strings.Contains(text, otherInstallation+":")
-				advisesSameKey := strings.Contains(text, sameKeyAdvice) || strings.Contains(text, "lost-key.md")
+				advisesSameKey := strings.Contains(text, sameKeyAdvice) ||
+					strings.Contains(text, "#lost-encryption-key")
 				if isReported != test.isOtherInstallation || advisesSameKey == test.isOtherInstallation {
 					t.Errorf("%s has the wrong cause or fix: %s", source, text)
 				}

@@ -136,8 +136,9 @@ func (x *fixture) testDisabledWithArmoryAndRedis(t *testing.T) {
 	log := x.followLog(t, 0)
 	must.NoError(t, x.env.Start(must.Context(t, 4*time.Minute), "clouddriver", 0))
 	for _, want := range []string{
-		`set spinnaker\.extensibility\.plugins\.Armory\.Kubesvc\.enabled to false \(https://\S+#armory\)`,
-		`set armory\.kubesvc\.enabled to false \(https://\S+#armory\)`,
+		`set spinnaker\.extensibility\.plugins\.Armory\.Kubesvc\.enabled to false ` +
+			`\(https://\S+/migrate-from-armory\.md\)`,
+		`set armory\.kubesvc\.enabled to false \(https://\S+/migrate-from-armory\.md\)`,
 	} {
 		if !regexp.MustCompile(`Fairlead is disabled: .*` + want).MatchString(log()) {
 			t.Errorf("the plugin did not log %s:\n%s", want, tail(log()))

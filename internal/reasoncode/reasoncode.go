@@ -85,9 +85,9 @@ const (
 	Paused Code = "Paused"
 	// Frozen means that a freeze blocks changes.
 	Frozen Code = "Frozen"
-	// Returning means that the account is returning to the built-in provider.
+	// Returning means that the account is moving back to the built-in provider.
 	Returning Code = "Returning"
-	// Released means that the account was returned to the built-in provider.
+	// Released means that the account was moved back to the built-in provider.
 	Released Code = "Released"
 	// Deactivated means that the dynamic account is deactivated.
 	Deactivated Code = "Deactivated"
@@ -171,7 +171,7 @@ const (
 	InvalidField Code = "InvalidField"
 	// AccountNotFound means that the account does not exist.
 	AccountNotFound Code = "AccountNotFound"
-	// AccountNotPaused means that the account is neither paused nor released.
+	// AccountNotPaused means that the account is neither paused nor in the state Released.
 	AccountNotPaused Code = "AccountNotPaused"
 	// AgentNotFound means that no such agent is connected.
 	AgentNotFound Code = "AgentNotFound"

@@ -39,7 +39,7 @@ const pageHeader = "# Agent configuration\n\n" +
 var pageSections = []struct{ title, prefix, note string }{
 	{"Bridges: `clouddriver`", "clouddriver.", ""},
 	{"Accounts: `kubernetes.accounts`", "kubernetes.accounts[].", "These settings apply to each account and have the same meaning as in Clouddriver. " +
-		"An account that has replaced a built-in account [inherits its settings](accounts.md#differences) instead of these defaults."},
+		"A moved account [inherits the built-in account's settings](accounts.md#inherited-settings) instead of these defaults."},
 	{"Secrets: `secrets`", "secrets.", "See [Credentials](credentials.md) for examples."},
 	{"Other settings", "", ""},
 }

@@ -10,7 +10,7 @@ import (
 // TestLoad_AcceptsDocumentationSnippets loads the configuration examples from the manual.
 func TestLoad_AcceptsDocumentationSnippets(t *testing.T) {
 	count := 0
-	for _, page := range []string{"administer/accounts.md", "administer/credentials.md"} {
+	for _, page := range []string{"reference/accounts.md", "reference/credentials.md"} {
 		content, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", page))
 		if err != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ import (
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 )
 
-// This file explains the failures that a proxy, load balancer or firewall causes. docs/reference/problems.md#proxies-and-load-balancers
+// This file explains the failures that a proxy, load balancer or firewall causes. docs/reference/problems.md
 // quotes the messages. gRPC reduces every transport error to text, so most functions here match the messages of
 // grpc-go.
 

@@ -159,7 +159,8 @@ func TestApply_ChangesHalyardOnlyAfterKubectlSucceeds(t *testing.T) {
 	printImage := `case "$*" in *initContainers*) echo ` + image + `; esac`
 	expectEqual(t, "error", apply(map[string]string{"hal": "", "kubectl": printImage}), "<nil>")
 	expectEqual(t, "Halyard's files", readTree(t, home), readTree(t, out.dir+"/halyard"))
-	expectEqual(t, "remaining steps", len(out.Steps), 2)
+	expectEqual(t, "remaining steps", len(out.Steps), 3)
+	expectContains(t, fmt.Sprint(out.Steps[2]), "Move an account", "agent join", "adopt --accounts NAME")
 }
 
 func TestApply_RejectsAnotherClusterThanHalyards(t *testing.T) {

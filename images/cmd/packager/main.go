@@ -1,5 +1,5 @@
 // Command packager implements "make dist", "make push" and "make images". It runs in the root of the repository, and
-// reads its settings from the make variables in its environment. docs/reference/installation.md#builds-and-releases describes them.
+// reads its settings from the make variables in its environment. docs/reference/installation.md describes them.
 //
 //	packager dist | push | images
 package main

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// Nginx returns the path of an nginx that supports the configuration in docs/guides/production.md#load-balancer.
+// Nginx returns the path of an nginx that supports the configuration in docs/reference/access.md.
 func (c *Cache) Nginx(ctx context.Context) (string, error) {
 	nginx := prebuiltPackage{name: "nginx", version: "1.31.1", versionLimit: "2.0.0", programs: []string{"nginx"}}
 	// nginx has no --version flag, so findPrebuilt never accepts the one on PATH.

@@ -15,7 +15,7 @@ generatorOptions:
   annotations: {strategy.spinnaker.io/versioned: "false"}
 configMapGenerator:
   # The name has no hash suffix, so the running agent reloads account changes. A few settings require
-  # `kubectl rollout restart`; see docs/reference/accounts.md.
+  # `kubectl rollout restart`; see docs/reference/accounts.md#configuration-reloads.
   - name: fairlead-agent
     files: [fairlead-agent.yml]
     options: {disableNameSuffixHash: true}

@@ -58,7 +58,7 @@ func accountChecks() []check {
 		}, checkAccounts},
 		outcomeCheck(accounthealth.CheckCached, "no agent reports resources that do not reach the cache"),
 		outcomeCheck(accounthealth.CheckWritable, "no account's last change was blocked by a fault of its cluster"),
-		outcomeCheck(accounthealth.CheckMoving, "no account is waiting for a handover or returning"),
+		outcomeCheck(accounthealth.CheckMoving, "no account is waiting for a move or moving back"),
 		{"accounts-permissions", "the permissions of every account allow some role to deploy", accountsSkipReason,
 			checkPermissions},
 		{"accounts-moved", "no account has moved to another cluster without approval", accountsSkipReason,

@@ -13,7 +13,8 @@ import (
 // PollingLimits completes the sentence "In polling mode, …".
 const PollingLimits = "Spinnaker's views are only as fresh as Clouddriver's last poll (every 30 seconds by default), " +
 	"and each poll lists resources from the API server. The console and the CLI have no applications, search or " +
-	`workload health, and "account resync" and the kinds in cache.policies do not apply (see docs/reference/databases.md)`
+	`workload health, and "account resync" and the kinds in cache.policies do not apply ` +
+	"(see docs/reference/databases.md#cache-modes)"
 
 const (
 	selectPollingFix = `set cache.mode to "polling" and restart the bridges (fairlead install --cache-mode polling)`

@@ -88,7 +88,8 @@ func checkReadable(_ context.Context, env *checkInput) (findings []Finding) {
 		findings = append(findings, warningFinding(reasoncode.PreviousStateMissing,
 			fmt.Sprintf("group %q: these resources cannot be synced, because their manifests cannot be decrypted: %s",
 				name, summarizeNames(env.Groups.UnreadableManifests[name])),
-			"deploy the resources to the group again, or restore the encryption key (see docs/reference/recovery.md#lost-encryption-key)")...)
+			"deploy the resources to the group again, or restore the encryption key "+
+				"(see docs/reference/recovery.md#lost-encryption-key)")...)
 	}
 	if err := env.Groups.ManifestsErr; err != nil {
 		findings = append(findings, Finding{Level: Skipped, Text: "cannot check the manifests: " + err.Error()})

@@ -76,7 +76,7 @@ func (h *AccountsHeader) recommendedFix() string {
 		limit *= 2
 	}
 	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services and restart them "+
-		"(the files from \"fairlead install\" set %dKB, see docs/guides/production.md#sizing)",
+		"(the files from \"fairlead install\" set %dKB, see docs/guides/production.md#request-header-limit)",
 		headerLimitSetting, legacyHeaderLimitSetting, limit>>10, recommendedHeaderLimit>>10)
 }
 

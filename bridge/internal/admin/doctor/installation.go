@@ -10,7 +10,8 @@ import (
 )
 
 // SeparateDatabaseFix is the remedy for two installations in one database.
-const SeparateDatabaseFix = "give each Spinnaker a separate database (docs/reference/databases.md), because " +
+const SeparateDatabaseFix = "give each Spinnaker a separate database " +
+	"(docs/reference/databases.md#several-spinnakers), because " +
 	"installations that share a database and a key can deploy to each other's clusters"
 
 // FindOtherInstallation explains a key file that cannot decrypt the database. It returns a finding if the database has

@@ -37,7 +37,8 @@ func RunOffline(ctx context.Context, cfg *config.Config, version string, profile
 			Fix:  "set database.dsn in the format " + dsn.Formats}
 		if errors.Is(err, store.ErrCAFile) {
 			findings.Check = "database-ca"
-			findings.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/reference/databases.md)"
+			findings.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile " +
+				"(see docs/reference/databases.md#tls)"
 		}
 		return append([]Finding{findings}, Run(ctx, target)...)
 	}

@@ -65,7 +65,7 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 			humantime.FormatAgo(at, env.Now)+", so tokens that were revoked after the backup can be valid again, "+
 			"and agents with newer tokens are rejected",
 			`run "fairlead token list", repeat the revocations and joins, and complete the steps in `+
-				"docs/guides/production.md#backup-and-restore")...)
+				"docs/reference/recovery.md#restore-a-backup")...)
 	}
 	byState, isRetrying := map[identity.TokenState][]string{}, map[identity.TokenState]bool{}
 	for _, t := range env.Tokens.List {
@@ -94,7 +94,7 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 		"if the rejected agent is your own pod, its key Secret was lost, so "+rejoin)
 	report(identity.TokenPermanent, reasoncode.NeverExpires,
 		"anyone who has a copy of these permanent tokens can connect an agent",
-		rejoin+` (for several accounts, see "Rotate a token" in docs/guides/security.md#2-limit-each-agent)`)
+		rejoin+` (for several accounts, see docs/guides/security.md#rotate-a-token)`)
 	return append(findings, checkTeamTokens(env)...)
 }
 

@@ -30,7 +30,7 @@ up to 25. The old pod stays until the new pod is verified. A failure restores th
 stops the upgrade. After an interruption, run the command again. It requires the operator role.
 
 Agents that Helm or a GitOps tool manages, that lack permission, or that are disconnected or frozen
-are skipped, and listed with the next step. See docs/guides/upgrade.md.
+are skipped, and listed with the next step. See docs/guides/upgrade.md#skipped-agents.
 
 The exit code is 1 if an upgrade failed, and otherwise 6 if an agent was skipped.`,
 		Example: `  fairlead agent upgrade --dry-run

@@ -27,7 +27,8 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Long: `Show or rotate the CA that the bridges generate automatically. Rotation causes no downtime and has
 three steps: generate, activate, and retire. Until the last step, you can roll back.
 
-If agents.tls.certFile is set, you manage the CA yourself. See docs/guides/security.md#2-limit-each-agent.`,
+If agents.tls.certFile is set, you manage the CA yourself.
+See docs/reference/access.md#custom-certificates.`,
 	}
 	for _, s := range []stepCommand{
 		{"", "show", "Show the CAs and the progress of a rotation", "",

@@ -48,7 +48,8 @@ func groupSetCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "set GROUP --accounts PATTERN,... | set GROUP --file FILE",
 		Short: "Create or replace a group",
 		Long: `Create a group, or replace the definition of an existing group. The change reaches all bridges
-within seconds. Settings that you omit revert to their defaults (see docs/groups/reference.md).
+within seconds. Settings that you omit revert to their defaults
+(see docs/groups/reference.md#settings).
 To avoid replacing a group by accident, use "fairlead group create" and "fairlead group edit".
 
 With --file, the command reads the settings from YAML or JSON, in the format of an accounts.groups

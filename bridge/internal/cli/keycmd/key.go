@@ -30,7 +30,8 @@ To rotate the encryption key:
   2. Run "fairlead key rotate --key-file FILE".
   3. Run "fairlead-bridge key drop FILE" to remove the old key.
 
-In Kubernetes, follow docs/guides/security.md#rotate-the-encryption-key, so that no older manifest restores the old key.`,
+In Kubernetes, follow docs/guides/security.md#rotate-the-encryption-key, so that no older manifest
+restores the old key.`,
 		Example: `  # Re-encrypt with the newest key in bridge.key
   fairlead key rotate --key-file bridge.key`,
 		RunE: func(c *cobra.Command, _ []string) (err error) {

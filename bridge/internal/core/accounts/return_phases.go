@@ -76,7 +76,7 @@ func (r *Registry) retryPhase(ctx context.Context, ret store.AccountReturn) {
 		}
 		if err != nil && err.Error() != lastError {
 			lastError = err.Error()
-			r.opts.Log.Warn("the return of an account is delayed; retrying", "account", ret.Account,
+			r.opts.Log.Warn("moving an account back is delayed; retrying", "account", ret.Account,
 				"phase", ret.Phase, "error", err)
 		}
 	}

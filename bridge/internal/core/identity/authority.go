@@ -78,7 +78,7 @@ func decryptAuthority(key *Keyring, ciphertext []byte) (*Authority, error) {
 			"the CA in the database was encrypted with a different key; "+
 				"if another installation uses this database, give this Spinnaker a separate database. "+
 				"Otherwise, give this bridge the same key file as the other bridges. "+
-				"After a restore, add the backup's key (docs/guides/production.md#backup-and-restore). "+
+				"After a restore, add the backup's key (docs/reference/recovery.md#restore-a-backup). "+
 				"If the key is lost, follow docs/reference/recovery.md#lost-encryption-key (%w)", err)
 	}
 	if err != nil {

@@ -11,5 +11,6 @@
 //   - Run returns when the outcome is known, or shortly after its context is done;
 //   - every finished operation is passed to History once, without payloads or secrets.
 //
-// Locking: Router.mu is never held together with another lock, or while sending, writing or logging.
+// Locking: package peer calls the router while it holds Client.mu. No other lock is acquired under Router.mu, and it is
+// never held while sending, writing or logging.
 package operations

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// This file reads and records the loss of committed writes; bridge/internal/core/continuity/doc.go explains the design.
+// This file reads and records the loss of committed writes; package continuity explains the design.
 // fairlead_continuity has these rows:
 //
 //	id                       mark                                     restored
@@ -165,7 +165,7 @@ func (s *Store) recordRestore(ctx context.Context, lost Mark, state continuitySt
 
 	if inserted > 0 {
 		s.log.Warn("the database was restored or has lost writes; automatic syncs of earlier deploys are on hold",
-			"fix", "follow docs/guides/production.md#backup-and-restore")
+			"fix", "follow docs/reference/recovery.md#restore-a-backup")
 		s.logAuditEntry(entry)
 	}
 	return nil

@@ -136,7 +136,8 @@ func (r *renderer) addSecrets(files FileSet) {
 		generator := generate(detect.KeySecretName, r.EncryptionKey.Data)
 		generator.HeadComment = "The encryption key. Do not change the type. Because the type of a Secret is immutable, " +
 			"the API server\nrejects this Secret instead of replacing a different key.\n" +
-			"To rotate the key, follow docs/guides/security.md#rotate-the-encryption-key. Do not edit the key file here."
+			"To rotate the key, follow docs/guides/security.md#rotate-the-encryption-key. " +
+			"Do not edit the key file here."
 		yamledit.Set(generator, "type", yamledit.Scalar(r.EncryptionKey.SecretType))
 		yamledit.Set(yamledit.EnsureMapping(generator, "options"), "annotations", yamledit.Mapping(
 			"argocd.argoproj.io/sync-options", "Prune=false,Delete=false",

@@ -59,7 +59,8 @@ func (r *renderer) warnAboutRevertedEdits(generated *appsv1.Deployment) error {
 	}
 	if slices.Sort(reverted); len(reverted) > 0 {
 		r.RequireReview("The installed bridge sets fields that the output changes or omits: %s. To keep them, see "+
-			"docs/reference/installation.md#mounts-variables-and-resources.", strings.Join(slices.Compact(reverted), ", "))
+			"docs/reference/installation.md#mounts-variables-and-resources.",
+			strings.Join(slices.Compact(reverted), ", "))
 	}
 	return nil
 }

@@ -65,10 +65,10 @@ func (r *renderer) addNextSteps() {
 	if r.AgentAccess.NeedsDNSRecord {
 		add("Point "+r.AgentAccess.Host+" at the load balancer's external address", r.KubectlCommand(true)+" get service "+r.AgentAccess.ServiceName)
 	}
-	if r.PreviousBridge != nil {
-		add("Check the bridges", fairlead+" status")
-	} else {
-		add("Check the bridges, and add a cluster", fairlead+" status",
-			fairlead+" agent join --account NAME --enroll-within 1h --export | kubectl --context CONTEXT apply -f -")
+	add("Check the bridges", fairlead+" status")
+	if r.PreviousBridge == nil {
+		add("Move an account to an agent (docs/guides/move-accounts.md). For a new cluster, omit the last command",
+			fairlead+" agent join --account NAME --enroll-within 1h --export | kubectl --context CONTEXT apply -f -",
+			fairlead+" adopt --accounts NAME")
 	}
 }

@@ -44,6 +44,6 @@ func checkTokens(ctx context.Context, s *store.Store, groups []groupspec.Spec,
 	return append(findings, doctor.Finding{
 		Check: "tokens", Level: doctor.Warning, Code: reasoncode.Unknown,
 		Text: "the audit trail does not show whether a team created these enrollment tokens: " + strings.Join(names, ", "),
-		Fix:  `if a team did, see "Existing installations" in docs/reference/access.md#limits-of-team-roles`,
+		Fix:  "if a team did, see docs/reference/access.md#existing-installations",
 	}), nil
 }

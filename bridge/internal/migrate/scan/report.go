@@ -29,7 +29,8 @@ const (
 // ErrNoPlugin is returned if no plugin reports Clouddriver's accounts.
 var ErrNoPlugin = errors.New("the plugin has not reported Clouddriver's accounts to this bridge. " +
 	"Run \"fairlead doctor\" to check that the plugin is connected, and upgrade the plugin if it is older than the bridge. " +
-	"With standalone bridges, this feature requires a single bridge replica (docs/reference/dynamic-accounts.md)")
+	"With standalone bridges, this feature requires a single bridge replica " +
+	"(docs/reference/dynamic-accounts.md#move-accounts-with-their-kubeconfigs)")
 
 // PluginReport holds the account definitions and credentials that the Clouddriver plugin sends to the bridge. A full
 // report covers all accounts, regardless of the configured patterns.

@@ -2,7 +2,7 @@
 # (type kubernetes.io/tls, for example from cert-manager) at /etc/fairlead/client. In fairlead-agent.yml, replace clouddriver.auth with:
 #   clouddriver.tls: {pin: "PIN", clientCertFile: /etc/fairlead/client/tls.crt, clientKeyFile: /etc/fairlead/client/tls.key}
 # Remove the secretGenerator from kustomization.yaml. List the certificate's accounts in agents.certificates in the
-# bridge configuration (see docs/guides/security.md#2-limit-each-agent).
+# bridge configuration (see docs/reference/access.md#agent-certificates).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -52,7 +52,7 @@ func (t *Manager) findKeyFileProblem(ctx context.Context) (*KeyFileProblem, erro
 	}
 	if errors.Is(err, identity.ErrWrongKey) {
 		return &KeyFileProblem{Text: "the key file cannot decrypt the database: " + err.Error(),
-			Fix: fix + "docs/guides/production.md#backup-and-restore"}, nil
+			Fix: fix + "docs/reference/recovery.md#restore-a-backup"}, nil
 	}
 	return nil, err
 }

@@ -9,7 +9,10 @@ import org.springframework.core.env.Environment;
 
 /** Checks the Clouddriver settings that the plugin requires. Each problem identifies the setting to change. */
 final class Preconditions {
-  static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/guides/install.md";
+  private static final String ARMORY_GUIDE_URL =
+      "https://github.com/fairlead/fairlead/blob/main/docs/guides/migrate-from-armory.md";
+  private static final String DATABASES_URL =
+      "https://github.com/fairlead/fairlead/blob/main/docs/reference/databases.md#mysql";
   /** The schemes that the bridge's package dsn accepts. */
   private static final Pattern SUPPORTED_URL =
       Pattern.compile("(?i)jdbc:(aws-wrapper:|p6spy:|otel:|tracing:)?(mysql|mariadb|postgresql):");
@@ -25,12 +28,12 @@ final class Preconditions {
     if (isEnabled(env, "spinnaker.extensibility.plugins.Armory.Kubesvc.enabled")) {
       problems.add(
           "the Armory.Kubesvc plugin is enabled; set spinnaker.extensibility.plugins.Armory.Kubesvc.enabled to false ("
-          + INSTALL_GUIDE_URL + "#armory)");
+          + ARMORY_GUIDE_URL + ")");
     }
     if (isEnabled(env, "armory.kubesvc.enabled")) {
       problems.add(
           "the Armory Scale Agent built into this Clouddriver is enabled; set armory.kubesvc.enabled to false ("
-          + INSTALL_GUIDE_URL + "#armory)");
+          + ARMORY_GUIDE_URL + ")");
     }
     String url = env.getProperty("sql.connectionPools.default.jdbcUrl",
         env.getProperty("sql.connection-pools.default.jdbc-url", ""));
@@ -40,7 +43,7 @@ final class Preconditions {
       problems.add("Clouddriver's database is not supported (sql.connectionPools.default.jdbcUrl begins with \""
           + SCHEME.matcher(url).replaceFirst("$1") + "\"); "
           + "the bridge supports only MySQL, MariaDB and PostgreSQL ("
-          + INSTALL_GUIDE_URL + "#mysql)");
+          + DATABASES_URL + ")");
     }
     return problems;
   }
