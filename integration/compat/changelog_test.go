@@ -12,6 +12,15 @@ import (
 type stepTest struct{ phrase, file, function string }
 
 var stepTests = []stepTest{
+	{"Spinnaker 2026.4", "../operations/default_namespace_test.go", "TestDefaultNamespace_AppliesInEveryRelease"},
+	{"a Role had limited", "../install/joinvalues_test.go", "joinWithQuota"},
+	{"--approve freeze", "../../bridge/internal/cli/rollback_test.go", "TestRollback_NamesFreeze"},
+	{"only waiting", "../../bridge/internal/core/readiness/workload_test.go",
+		"TestAssess_AppliesOnlyTheAnnotationToAWaitingWorkload"},
+	{"`omitKinds` to limit", "../install/joinvalues_test.go", "joinAfterDenial"},
+	{"matches the text of `adopt`", "../../bridge/internal/cli/adopt_apply_test.go", "TestAdopt_ResumesAfterInterrupt"},
+	{"or `uninstall`", "../../bridge/internal/cli/uninstall_test.go",
+		"TestUninstall_ReleasesAccountsAndRestoresDatabase"},
 	{"move the undo", "../../bridge/internal/group/undo_idle_test.go",
 		"TestUndo_SucceedsWithoutChangeOnlyAfterOwnFailure"},
 	{"remove the sidecar's probes", "../install/nodesidecar_test.go", "TestQuickstart_FailedSidecarKeepsPodReady"},
@@ -56,6 +65,12 @@ func TestChangelog_RequiresOnlyTestedSteps(t *testing.T) {
 			t.Errorf("perform this step on the previous release's installation, and add it to stepTests:\n%s", step)
 		}
 	}
+	// If a heading changed, the steps under it would otherwise silently stop being checked.
+	for _, test := range stepTests {
+		if !strings.Contains(strings.Join(steps, ""), test.phrase) {
+			t.Errorf("no required upgrade step contains %q", test.phrase)
+		}
+	}
 }
 
 // readRequiredSteps returns the first line of each required upgrade step of the releases after 0.4.0.
@@ -68,7 +83,8 @@ func readRequiredSteps(t *testing.T) (steps []string) {
 		if strings.HasPrefix(line, "#") {
 			heading = strings.TrimSpace(line)
 		}
-		if heading == "### Required upgrade steps" && strings.HasPrefix(line, "* ") {
+		isRequired := heading == "### Act if you use…" || heading == "### Required upgrade steps"
+		if isRequired && strings.HasPrefix(line, "* ") {
 			steps = append(steps, line)
 		}
 	}

@@ -158,7 +158,7 @@ func (i *installOf050) printSecretAsJSON(t *testing.T) {
 	}
 }
 
-// The test follows "Roll back to 0.5.0" in docs/guides/upgrade.md for an account that has no built-in definition.
+// The test follows "Roll back to 0.5.0" in CHANGELOG.md for an account that has no built-in definition.
 func TestRollbackTo050_NeverRedirectsADeploy(t *testing.T) {
 	t.Parallel()
 	i := startReleasedInstall(t, "0.6.0", testenv.DefaultDatabase())

@@ -3,15 +3,21 @@ package install
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
+const (
+	installReference = "docs/reference/installation.md"
+	upgradeGuide     = "docs/guides/upgrade.md"
+)
+
 // guides lists the pages whose commands the tests run, in page order.
-var guides = []string{installGuide, "docs/reference/installation.md", "docs/guides/production.md",
-	"halyard/README.md", operatorGuide, "docs/guides/upgrade.md"}
+var guides = []string{installGuide, installReference, "docs/guides/production.md", "halyard/README.md",
+	operatorGuide, upgradeGuide}
 
 // runnableBlocks returns the shell blocks of a page that are marked to be run. It returns an error if any other block
 // lacks a reason for not being run.
@@ -60,6 +66,9 @@ func TestGuides_MarkEveryCommandBlock(t *testing.T) {
 	if run != 8 {
 		t.Errorf("the guides have %d blocks marked <!-- run -->, want 8", run)
 	}
+	if _, rest := splitInstallGuide(t); len(rest) == 0 {
+		t.Errorf("%s has no Helm commands to run", installReference)
+	}
 	for _, text := range []string{"```sh\nrm -rf /\n```\n", "<!-- not run: -->\n```sh\na\n```\n",
 		"<!-- run -->\n\nText.\n```sh\na\n```\n"} {
 		if _, err := runnableBlocks("page", text); err == nil {
@@ -68,18 +77,22 @@ func TestGuides_MarkEveryCommandBlock(t *testing.T) {
 	}
 }
 
-// splitInstallGuide returns the commands of the install guide's five steps, and the commands that follow them.
+// splitInstallGuide returns the commands of the five steps of an installation, and the commands that follow them. The
+// guide has three steps. The reference has the two that add a cluster, and the rest.
 func splitInstallGuide(t *testing.T) (steps, rest []string) {
 	t.Helper()
-	before, after, _ := strings.Cut(readFile(t, filepath.Join("../..", installGuide)), "\n## Install options\n")
-	steps, err := runnableBlocks(installGuide, before)
+	steps, err := runnableBlocks(installGuide, readFile(t, filepath.Join("../..", installGuide)))
 	must.NoError(t, err)
-	rest, err = runnableBlocks(installGuide, after)
+	before, after, _ := strings.Cut(readFile(t, filepath.Join("../..", installReference)), "\n### Helm and kustomize\n")
+	joinSteps, err := runnableBlocks(installReference, before)
 	must.NoError(t, err)
-	if len(steps) != 5 {
-		t.Fatalf("%s has %d steps, want 5", installGuide, len(steps))
+	rest, err = runnableBlocks(installReference, after)
+	must.NoError(t, err)
+	if len(steps) != 3 || len(joinSteps) != 2 {
+		t.Fatalf("%s has %d steps and %s has %d, want 3 and 2", installGuide, len(steps), installReference,
+			len(joinSteps))
 	}
-	return steps, rest
+	return append(steps, joinSteps...), rest
 }
 
 // testGuides runs the guides, except for the five steps that the quickstart tests run.
@@ -92,8 +105,14 @@ func (x *fixture) testGuides(t *testing.T) {
 	for _, page := range guides {
 		blocks, err := runnableBlocks(page, readFile(t, filepath.Join("../..", page)))
 		must.NoError(t, err)
-		if page == installGuide {
+		switch page {
+		case installGuide:
+			continue
+		case installReference:
 			_, blocks = splitInstallGuide(t)
+		case upgradeGuide:
+			// The guide removes all accounts before it shows how to remove one.
+			slices.Reverse(blocks)
 		}
 		script := "export REGISTRY=" + testRegistry + " RELEASE=prod-us BRIDGES=" + x.bridge.Agents +
 			" ACCOUNT=onefile\n" + strings.Join(blocks, "\n")

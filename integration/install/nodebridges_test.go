@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// switchToStandalone follows docs/reference/installation.md#standalone-bridges, and moves the load balancer's address to the new
+// switchToStandalone follows docs/reference/installation.md, and moves the load balancer's address to the new
 // bridges.
 func (n *nodeInstall) switchToStandalone() {
 	n.shell(strings.NewReplacer("fairlead install", "fairlead install --method standalone",

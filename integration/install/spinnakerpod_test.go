@@ -171,8 +171,8 @@ func (p *spinnakerPod) runInitContainers() error {
 	return nil
 }
 
-// createPluginCertificate waits for a ready bridge, and creates the plugin's certificate as docs/guides/install.md
-// describes.
+// createPluginCertificate waits for a ready bridge, and creates the plugin's certificate as
+// docs/reference/installation.md describes.
 func (p *spinnakerPod) createPluginCertificate() error {
 	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
 	defer cancel()

@@ -34,7 +34,7 @@ func (f *fixture) testModeMismatch(t *testing.T) {
 	f.scaleAndAwaitViews(ctx, t, 4)
 }
 
-// testMoveToSQL follows "Move to SQL mode" in docs/reference/databases.md#cache-modes. The agents keep running.
+// testMoveToSQL follows "Move to SQL mode" in docs/reference/databases.md. The agents keep running.
 func (f *fixture) testMoveToSQL(t *testing.T) {
 	ctx := must.Context(t, 8*time.Minute)
 	db, err := testenv.OpenDatabase(f.env.MySQL.DSN)

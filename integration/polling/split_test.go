@@ -206,7 +206,7 @@ func (f *splitFixture) testFailingPoll(t *testing.T) {
 	}
 }
 
-// testRemovedAccount follows "Limits of polling mode" in docs/reference/databases.md#cache-modes.
+// testRemovedAccount follows "Limits of polling mode" in docs/reference/databases.md.
 func (f *splitFixture) testRemovedAccount(t *testing.T) {
 	ctx := must.Context(t, 8*time.Minute)
 	must.NoError(t, f.env.Stop(ctx, "agent", 1, false))

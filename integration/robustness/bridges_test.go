@@ -63,7 +63,7 @@ func TestClouddriver_ReachesAgentOnAnotherBridge(t *testing.T) {
 		func(t *testing.T) { testCARotation(t, env, s) })
 }
 
-// testCARotation follows the procedure in docs/guides/security.md#2-limit-each-agent and deploys after each step.
+// testCARotation follows the procedure in docs/guides/security.md#rotate-the-ca and deploys after each step.
 func testCARotation(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	ctx := must.Context(t, 5*time.Minute)
 	runStep := func(step string) *adminv1.ReplaceAuthorityResponse {

@@ -40,7 +40,7 @@ http {
 // nginxRecipe returns the configuration from the manual, with the addresses of two bridges.
 func nginxRecipe(t *testing.T, first, second testenv.Bridge) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/guides/production.md")
+	page, err := os.ReadFile("../../docs/reference/access.md")
 	must.NoError(t, err)
 	recipe := regexp.MustCompile(`(?m)^    upstream bridges \{\n(?:    .*\n)+`).FindString(string(page))
 	recipe = replaceOnce(t, recipe, "10.0.0.11:9091", first.Agents)

@@ -56,7 +56,7 @@ func (k keycloak) find(t *testing.T, path, name string) (item object, itemPath s
 	return nil, ""
 }
 
-// createRealm registers the clients as docs/reference/access.md#identity-providers describes, and a user with the realm role
+// createRealm registers the clients as docs/reference/access.md describes, and a user with the realm role
 // "staff".
 func (k keycloak) createRealm(t *testing.T, f *fixture) (issuer string) {
 	k.call(t, http.MethodPost, "", object{"realm": "acme", "enabled": true, "accessTokenLifespan": 30,

@@ -53,6 +53,7 @@ func validateCommandLine(line string) string {
 	line, _, _ = strings.Cut(line, " #")
 	line, _, _ = strings.Cut(line, "   ") // Drop a trailing description.
 	line, _, _ = strings.Cut(line, " | ")
+	line, _, _ = strings.Cut(line, ` \| `) // A table escapes its pipes.
 	line, _, _ = strings.Cut(line, " -- ")
 	line, _, _ = strings.Cut(line, " >")
 	words := strings.Fields(strings.NewReplacer("[", "", "]", "", "'", "", "\"", "", "\\", "").Replace(line))[1:]

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// startRecipe starts a bridge that follows a recipe of docs/reference/access.md#identity-providers. The rules are those of
+// startRecipe starts a bridge that follows a recipe of docs/reference/access.md. The rules are those of
 // FakeProvider.Configure: operator, account manager and viewer.
 func startRecipe(t *testing.T, behavior bridgetest.ProviderBehavior, configure func(*config.Admin)) loginFixture {
 	setEnv(t, "FAIRLEAD_CONFIG_DIR", t.TempDir())

@@ -307,7 +307,8 @@ func testLostKeyRecovery(t *testing.T, d *storetest.DB) {
 	next, _ := newKeyring(t)
 	if _, err := identity.LoadOrCreateAuthority(context.WithoutCancel(ctx), s, next); !errors.Is(err,
 		identity.ErrWrongKey) ||
-		!strings.Contains(err.Error(), "docs/reference/recovery.md#lost-encryption-key") || !strings.Contains(err.Error(), key.KeyIDs()[0]) {
+		!strings.Contains(err.Error(), "docs/reference/recovery.md#lost-encryption-key") ||
+		!strings.Contains(err.Error(), key.KeyIDs()[0]) {
 		t.Errorf("%v", err)
 	}
 	d.Exec(t, "DELETE FROM fairlead_secret WHERE name = 'ca'")

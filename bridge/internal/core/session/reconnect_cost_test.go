@@ -104,7 +104,7 @@ func (h *countedHub) moveAgent(from, to *fixture) []string {
 
 func TestReconnect_StaysWithinStatementBudget(t *testing.T) {
 	t.Parallel()
-	const bridgeCount, maxStatements = 6, 25 // bridge/internal/core/store/doc.go lists the statements.
+	const bridgeCount, maxStatements = 6, 25 // directory/doc.go lists the statements.
 	h := newCountedHub(t, bridgeCount)
 	h.awaitTokenPolls()
 
