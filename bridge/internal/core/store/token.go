@@ -39,8 +39,10 @@ type Token struct {
 }
 
 // nextRestoreExpression is when the first restore after the creation of token t was detected, or 0. That restore may
-// have lost enrollments, so the token's remaining uses are unknown. The expression uses the index restored_idx.
-const nextRestoreExpression = `(SELECT COALESCE(MIN(c.restored), 0) FROM fairlead_continuity c WHERE c.restored >= t.created)`
+// have lost enrollments, so the token's remaining uses are unknown. The expression uses the index restored_idx, but
+// MariaDB limits that scan only by a constant.
+const nextRestoreExpression = `(SELECT COALESCE(MIN(c.restored), 0) FROM fairlead_continuity c
+ WHERE c.restored > 0 AND c.restored >= t.created)`
 
 const tokenColumns = "id, hash, patterns, description, uses, (SELECT COUNT(*) FROM fairlead_token_use u WHERE u.token = t.id), role, created, expires, last_used, revoked, last_rejected, rejected_agent, CAST(expires AS SIGNED) - CAST(" + nowExpression + " AS SIGNED), " + nextRestoreExpression
 

@@ -2,7 +2,9 @@ package store_test
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
@@ -52,5 +54,42 @@ func testRedeemToken(t *testing.T, d *storetest.DB) {
 	expect("single", 1, store.RedeemExhausted)
 	if keys, err := s.KeysOfToken(ctx, "unknown"); err != nil || len(keys) > 0 {
 		t.Errorf("got %+v, %v; want no keys of an unknown token", keys, err)
+	}
+}
+
+// Every enrollment adds decisions, so a query that scans them for each token stalls the bridges of a large fleet.
+func TestTokens_ScanNoDecisions(t *testing.T) {
+	t.Parallel()
+	const tokens, decisions = 20, 2000
+	d := storetest.Migrated(t)
+	s, ctx := d.Open(t), t.Context()
+	if d.IsPostgres {
+		d.SQL.SetMaxIdleConns(0) // PostgreSQL publishes the counters of a session when it ends.
+	}
+	for n := range byte(tokens) {
+		id := fmt.Sprint(n)
+		must.NoError(t, s.PutToken(ctx, store.Token{ID: id, Hash: [32]byte{n}}, 0))
+		_, err := s.RedeemToken(ctx, id, [32]byte{n}, "agent")
+		must.NoError(t, err)
+	}
+	var rows []string
+	for n := range decisions {
+		rows = append(rows, fmt.Sprintf("('decision-%d', 1, 0)", n))
+	}
+	d.Exec(t, "INSERT INTO fairlead_continuity (id, mark, restored) VALUES "+strings.Join(rows, ","))
+	d.Exec(t, d.Pick("ANALYZE TABLE fairlead_continuity", "ANALYZE"))
+
+	before, err := s.RowsScanned(ctx)
+	must.NoError(t, err)
+	_, err = s.Tokens(ctx)
+	must.NoError(t, err)
+	_, err = s.KeysOfToken(ctx, "1")
+	must.NoError(t, err)
+	_, err = s.TokensDigest(ctx)
+	must.NoError(t, err)
+	after, err := s.RowsScanned(ctx)
+	must.NoError(t, err)
+	if after-before > decisions/2 {
+		t.Errorf("scanned %d rows for %d tokens", after-before, tokens)
 	}
 }
