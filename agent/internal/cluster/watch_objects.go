@@ -17,7 +17,7 @@ func (e *sinkError) Error() string { return fmt.Sprintf("process resource: %v", 
 func (e *sinkError) Unwrap() error { return e.err }
 
 // handleEvent passes one resource to the sink and returns its resource version. A resource that cannot be decoded is
-// counted and skipped, so that it does not block the others.
+// counted and skipped, so that it does not block the others. Invalid JSON is an error, because the response is damaged.
 //
 // It waits for the sink to have capacity before it decodes the resource. Otherwise, every blocked list or watch would
 // hold a decoded resource and a decoder, which would no longer be in the CPU cache when it resumes.
@@ -36,6 +36,10 @@ func (w *kindWatch) handleEvent(ctx context.Context, e watchEvent) (version stri
 func (w *kindWatch) decodeAndHandle(ctx context.Context, e watchEvent) (version string, err error) {
 	kind := w.mapping.GroupVersionKind
 	kubejson.WithInventoryObject(e.raw, kind, w.fields().Decoded, func(object map[string]any, decodeErr error) {
+		if kubejson.IsSyntaxError(decodeErr) {
+			err = fmt.Errorf("watch %s: %w", w.mapping.Resource.Resource, decodeErr)
+			return
+		}
 		w.recordVersion(e, object)
 		if decodeErr != nil {
 			w.recordSkipped(decodeErr)

@@ -11,7 +11,23 @@ import (
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/internal/jsonscan"
+	"github.com/fairlead/fairlead/internal/limits"
 )
+
+// maxDepth limits JSON nesting. It equals the limit of encoding/json.
+const maxDepth = limits.ObjectDepth
+
+var objectLimits = jsonscan.Limits{Depth: maxDepth, NumberLength: maxObjectBytes, NameBytes: maxObjectBytes}
+
+// ErrTooDeep is returned for JSON that exceeds the nesting limit.
+var ErrTooDeep = jsonscan.ErrTooDeep
+
+// IsSyntaxError reports whether err means that the input is not JSON, as opposed to JSON that cannot be decoded.
+func IsSyntaxError(err error) bool {
+	_, isUnexpected := errors.AsType[jsonscan.SyntaxError](err)
+	return isUnexpected || errors.Is(err, jsonscan.ErrIncomplete)
+}
 
 // decoder produces the same values as client-go's JSON decoder: maps, slices, strings, bools, int64 for integers that
 // fit, and float64 for other numbers. It allocates each map and slice at its final size, and interns repeated strings.
@@ -37,6 +53,8 @@ type decoder struct {
 	// If isPod is set, the spec and status become cats.CanonicalJSON, whose backing array is canonical.
 	isPod     bool
 	canonical []byte
+	// canonicalMembers is a stack like members, for the objects and arrays that are being converted.
+	canonicalMembers []canonicalMember
 }
 
 type objectMember struct {
@@ -81,8 +99,9 @@ func withPooledObject(text []byte, mask *cachefields.Mask, isPod bool, use func(
 
 func (d *decoder) recycle() {
 	d.reuseBuffers, d.isPod = false, false
+	d.canonicalMembers = d.canonicalMembers[:0]
 	if d.canonical = d.canonical[:0]; cap(d.canonical) > maxRetainedBytes {
-		d.canonical = nil
+		d.canonical, d.canonicalMembers = nil, nil
 	}
 	for _, m := range d.usedMaps {
 		if len(m) <= smallMapSize && len(d.freeMaps) < maxRetainedCapacity {
@@ -125,13 +144,14 @@ func (d *decoder) decode(text []byte, mask *cachefields.Mask) (map[string]any, e
 		value = d.decodeValue(1, mask)
 	}
 	if d.err == nil {
-		if d.pos = skipSpace(text, d.pos); d.pos < len(text) {
-			d.err = &syntaxError{text[d.pos]}
+		if d.pos = jsonscan.SkipSpace(text, d.pos); d.pos < len(text) {
+			d.err = jsonscan.SyntaxError(text[d.pos])
 		}
 	}
 	err := d.err
 	d.input, d.err = nil, nil
-	d.members, d.elements = resetStack(d.members), resetStack(d.elements)
+	d.members = resetStack(d.members)
+	d.elements = resetStack(d.elements)
 	object, ok := value.(map[string]any)
 	switch {
 	case err != nil:
@@ -164,17 +184,17 @@ func resetStack[T any](stack []T) []T {
 
 // skipUnselected skips the value at the current position unless mask accepts it, and reports whether it did.
 func (d *decoder) skipUnselected(depth int, mask *cachefields.Mask) bool {
-	if d.pos = skipSpace(d.input, d.pos); d.pos < len(d.input) && mask.Accepts(d.input[d.pos]) {
+	if d.pos = jsonscan.SkipSpace(d.input, d.pos); d.pos < len(d.input) && mask.Accepts(d.input[d.pos]) {
 		return false
 	}
-	d.advance(skipValue(d.input, d.pos, depth, true))
+	d.advance(objectLimits.SkipValue(d.input, d.pos, depth))
 	return true
 }
 
 // decodeValue decodes the value at the current position, which mask must accept. It returns nil after an error.
 func (d *decoder) decodeValue(depth int, mask *cachefields.Mask) any {
-	if d.pos = skipSpace(d.input, d.pos); d.err != nil || d.pos >= len(d.input) {
-		d.fail(errIncompleteJSON)
+	if d.pos = jsonscan.SkipSpace(d.input, d.pos); d.err != nil || d.pos >= len(d.input) {
+		d.fail(jsonscan.ErrIncomplete)
 		return nil
 	}
 	switch c := d.input[d.pos]; c {
@@ -218,20 +238,20 @@ func (d *decoder) advance(next int, err error) bool {
 	return d.err == nil
 }
 
-func (d *decoder) consumeLiteral(word string) { d.advance(skipLiteral(d.input, d.pos, word)) }
+func (d *decoder) consumeLiteral(word string) { d.advance(jsonscan.SkipLiteral(d.input, d.pos, word)) }
 
 func (d *decoder) decodeMap(depth int, mask *cachefields.Mask) any {
 	base := len(d.members)
-	if d.pos = skipSpace(d.input, d.pos); d.pos < len(d.input) && d.input[d.pos] == '}' {
+	if d.pos = jsonscan.SkipSpace(d.input, d.pos); d.pos < len(d.input) && d.input[d.pos] == '}' {
 		d.pos++
 		return d.newMap(0)
 	}
 	for closed := false; !closed; {
-		if !d.advance(skipExpected(d.input, d.pos, '"')) {
+		if !d.advance(jsonscan.SkipExpected(d.input, d.pos, '"')) {
 			return nil
 		}
 		name := d.readKey()
-		if !d.advance(skipExpected(d.input, d.pos, ':')) {
+		if !d.advance(jsonscan.SkipExpected(d.input, d.pos, ':')) {
 			return nil
 		}
 		if field := mask.Field(name); !d.skipUnselected(depth+1, field) {
@@ -246,7 +266,7 @@ func (d *decoder) decodeMap(depth int, mask *cachefields.Mask) any {
 		}
 		var next int
 		var err error
-		if next, closed, err = skipSeparator(d.input, d.pos, '}'); !d.advance(next, err) {
+		if next, closed, err = jsonscan.SkipSeparator(d.input, d.pos, '}'); !d.advance(next, err) {
 			return nil
 		}
 	}
@@ -260,7 +280,7 @@ func (d *decoder) decodeMap(depth int, mask *cachefields.Mask) any {
 
 func (d *decoder) decodeArray(depth int, element *cachefields.Mask) any {
 	base := len(d.elements)
-	if d.pos = skipSpace(d.input, d.pos); d.pos < len(d.input) && d.input[d.pos] == ']' {
+	if d.pos = jsonscan.SkipSpace(d.input, d.pos); d.pos < len(d.input) && d.input[d.pos] == ']' {
 		d.pos++
 		return []any{}
 	}
@@ -271,7 +291,7 @@ func (d *decoder) decodeArray(depth int, element *cachefields.Mask) any {
 		}
 		var next int
 		var err error
-		if next, closed, err = skipSeparator(d.input, d.pos, ']'); !d.advance(next, err) {
+		if next, closed, err = jsonscan.SkipSeparator(d.input, d.pos, ']'); !d.advance(next, err) {
 			return nil
 		}
 	}
@@ -284,11 +304,11 @@ func (d *decoder) decodeArray(depth int, element *cachefields.Mask) any {
 // unquoting.
 func (d *decoder) readQuoted() (inner []byte, plain bool) {
 	begin := d.pos
-	if end := skipPlainText(d.input, begin); end < len(d.input) && d.input[end] == '"' {
+	if end := jsonscan.SkipPlainText(d.input, begin); end < len(d.input) && d.input[end] == '"' {
 		d.pos = end + 1
 		return d.input[begin:end], true
 	}
-	if !d.advance(skipString(d.input, begin)) {
+	if !d.advance(jsonscan.SkipString(d.input, begin)) {
 		return nil, true
 	}
 	inner = d.input[begin : d.pos-1]
@@ -346,11 +366,7 @@ func (d *decoder) intern(inner []byte) any {
 
 func (d *decoder) decodeNumber() any {
 	begin := d.pos
-	if c := d.input[begin]; c != '-' && (c < '0' || c > '9') {
-		d.fail(&syntaxError{c})
-		return nil
-	}
-	if !d.advance(skipNumber(d.input, begin, true)) {
+	if !d.advance(jsonscan.SkipNumber(d.input, begin)) {
 		return nil
 	}
 	text := string(d.input[begin:d.pos])

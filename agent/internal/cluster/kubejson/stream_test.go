@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestReadList_AcceptsAnyFieldOrder(t *testing.T) {
@@ -189,20 +190,6 @@ func TestEventReader_ReturnsEventWithoutFurtherInput(t *testing.T) {
 	}
 }
 
-func TestSkipPlainText_StopsAtFirstSpecialByte(t *testing.T) {
-	for c := range 256 {
-		for i := range 16 {
-			text, want := []byte("0123456789 !#[]~"), 16
-			if text[i] = byte(c); c < ' ' || c == '"' || c == '\\' || c > 127 {
-				want = i
-			}
-			if got := skipPlainText(text, 0); got != want {
-				t.Errorf("%q: got %d, want %d", text, got, want)
-			}
-		}
-	}
-}
-
 func TestEventReader_KeepsOrderWhenWatchBecomesBusy(t *testing.T) {
 	var body strings.Builder
 	for i := range 10 * minBusyEvents {
@@ -213,6 +200,70 @@ func TestEventReader_KeepsOrderWhenWatchBecomesBusy(t *testing.T) {
 		var e Event
 		if err := events.Next(&e); err != nil || string(e.Object) != fmt.Sprint(i) {
 			t.Fatalf("event %d: %s, %v", i, e, err)
+		}
+	}
+}
+
+// busyWatch returns a reader that has read enough events to split the rest of the body into lines.
+func busyWatch(t *testing.T, rest io.Reader) *EventReader {
+	t.Helper()
+	start := strings.Repeat(`{"type":"ADDED","object":{}}`+"\n", 2*minBusyEvents)
+	events := NewEventReader(io.MultiReader(strings.NewReader(start), rest))
+	for range 2 * minBusyEvents {
+		must.NoError(t, events.Next(&Event{}))
+	}
+	if events.lines == nil {
+		t.Fatal("the reader still scans each event")
+	}
+	return events
+}
+
+func TestEventReader_ReadsEveryEventOfBusyWatch(t *testing.T) {
+	large := `{"a":"` + strings.Repeat("x", 3*busyBufferBytes) + `"}`
+	events := busyWatch(t, strings.NewReader(`{"type":"MODIFIED","object":{"a":1}}`+"\n\n"+
+		`{"type":"BOOKMARK","object":{"b":"longer than the previous object, whose buffer it must not use"}}`+"\n"+
+		`{"type":"DELETED","object":`+large+"}\n"+`{"object":{},"type":"ADDED"}`+"\r\n"+`{"type":"ADDED","object":{}}`))
+	var e Event
+	for _, want := range []string{`MODIFIED{"a":1}`,
+		`BOOKMARK{"b":"longer than the previous object, whose buffer it must not use"}`, "DELETED" + large,
+		"ADDED{}", "ADDED{}"} {
+		if err := events.Next(&e); err != nil || e.Type+string(e.Object) != want {
+			t.Fatalf("got %s%.100s and %v, want %.100s", e.Type, e.Object, err, want)
+		}
+	}
+	if err := events.Next(&e); !errors.Is(err, io.EOF) {
+		t.Errorf("got %v at the end of the watch", err)
+	}
+}
+
+func TestEventReader_ReportsDamageToBusyWatch(t *testing.T) {
+	for _, rest := range []string{
+		`{"type":"ADDED","obj`, `{"type":"ADDED","object":{"a":{}}` + "\n", `{"type":"ADDED","object":{"a":x}}` + "\n",
+		`{"type":"ADDED","object":{}}{"type":"DELETED","object":{}}` + "\n",
+		`{"type":"BOOKMARK","object":{}}{"type":"DELETED","object":{}}` + "\n",
+	} {
+		var e Event
+		err := busyWatch(t, strings.NewReader(rest)).Next(&e)
+		if err != nil && !errors.Is(err, io.EOF) {
+			continue
+		}
+		if _, decodeErr := DecodeItem(e.Object, podKind, fullPod); err != nil || !IsSyntaxError(decodeErr) {
+			t.Errorf("%q: got %v, and %v from the decoder", rest, err, decodeErr)
+		}
+	}
+	if err := busyWatch(t, &endlessReader{}).Next(&Event{}); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("got %v for an endless line", err)
+	}
+}
+
+func TestEventReader_KeepsScanningOtherLayouts(t *testing.T) {
+	for _, event := range []string{`{"type":"ADDED","object":{}}`, "{\"type\":\"ADDED\",\"object\":{\n}}\n",
+		"{\n\"type\":\"ADDED\",\n\"object\":{}\n}\n"} {
+		events := NewEventReader(strings.NewReader(strings.Repeat(event, 3*minBusyEvents)))
+		for i := range 3 * minBusyEvents {
+			if err := events.Next(&Event{}); err != nil {
+				t.Fatalf("%q: event %d: %v", event, i, err)
+			}
 		}
 	}
 }

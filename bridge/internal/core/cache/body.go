@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -17,9 +16,6 @@ import (
 func validateBody(account string, key cats.Key, id string, body []byte) error {
 	r := newJSONReader(body)
 	seen := 0
-	if r.peek() != '{' { // Report a syntax error in preference to "expected a JSON object".
-		return cmp.Or(r.skipValue(), errNotObject)
-	}
 	err := r.readObject(func(name []byte) error {
 		switch string(name) {
 		case "id":
@@ -37,7 +33,7 @@ func validateBody(account string, key cats.Key, id string, body []byte) error {
 		return fmt.Errorf("body has unknown field %q", truncate.Text(string(name), maxQuotedLength))
 	})
 	if err == nil {
-		err = r.expectEOF()
+		err = r.finish()
 	}
 	if err == nil && seen != 7 {
 		err = errors.New("body is missing id, attributes, or relationships")
@@ -107,7 +103,7 @@ func (r *jsonReader) readMonikerField(name []byte) error {
 		if null, err := r.consumeNull(); null || err != nil {
 			return err
 		}
-		digits, err := r.readToken()
+		digits, err := r.readValue()
 		if err == nil {
 			_, err = strconv.ParseInt(string(digits), 10, 32)
 		}

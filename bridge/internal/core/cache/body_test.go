@@ -96,13 +96,8 @@ func FuzzReader(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := newJSONReader(data)
 		err := r.skipValue()
-		slow := newJSONReader(data)
-		slow.checksEveryToken = true
-		if slowErr := slow.skipValue(); (slowErr == nil) != (err == nil) {
-			t.Fatalf("got %v, but %v when every token is checked", err, slowErr)
-		}
 		if err == nil {
-			err = r.expectEOF()
+			err = r.finish()
 		}
 		valid := json.Valid(data) && utf8.Valid(data)
 		switch {
@@ -128,9 +123,9 @@ func compareMembers(t *testing.T, object []byte) {
 	r := newJSONReader(object)
 	err := r.readObject(func(name []byte) error {
 		member := string(name)
-		start := r.tokens.InputOffset()
+		start := r.pos
 		err := r.skipValue()
-		got[member] = bytes.TrimLeft(object[start:r.tokens.InputOffset()], ": \t\r\n")
+		got[member] = bytes.TrimLeft(object[start:r.pos], ": \t\r\n")
 		return err
 	})
 	if err != nil {

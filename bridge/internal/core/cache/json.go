@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"regexp"
-	"slices"
+	"strconv"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/fairlead/fairlead/internal/jsonscan"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -35,94 +35,109 @@ var (
 	errNotObject         = errors.New("expected a JSON object")
 )
 
+var bodyLimits = jsonscan.Limits{Depth: maxJSONDepth, NumberLength: maxNumberLength, NameBytes: maxFieldNameBytes}
+
 // jsonReader validates a body in a single pass. Each read method consumes one value, and verifies that it is valid JSON
-// (RFC 8259) in UTF-8 and within the limits above. A jsonReader must not be used after an error.
+// (RFC 8259) within the limits above. finish verifies the rest. A jsonReader must not be used after an error.
 type jsonReader struct {
-	data   []byte
-	tokens *jsontext.Decoder
-	// checksEveryToken is false if the body cannot exceed a limit, so that values can be skipped faster.
-	checksEveryToken bool
+	data []byte
+	pos  int
+	// depth is the number of objects and arrays around the position.
+	depth int
 }
 
-func newJSONReader(data []byte) *jsonReader {
-	// Duplicate names matter only in the objects that are inspected, and readObject rejects them there.
-	tokens := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true))
-	return &jsonReader{data: data, tokens: tokens, checksEveryToken: mayExceedLimits(data)}
+func newJSONReader(data []byte) *jsonReader { return &jsonReader{data: data} }
+
+// peek returns the first character of the next token without consuming it, or 0 if there is none.
+func (r *jsonReader) peek() byte {
+	r.pos = jsonscan.SkipSpace(r.data, r.pos)
+	return jsonscan.Peek(r.data, r.pos)
 }
 
-// mayExceedLimits reports whether data has enough digits, bytes or brackets to exceed a limit.
-func mayExceedLimits(data []byte) bool {
-	for chunk := range slices.Chunk(data, maxNumberLength/2) { // A number that is too long fills at least one chunk.
-		if len(bytes.TrimLeft(chunk, "0123456789+-.eE")) == 0 {
-			return true
-		}
+// consume consumes c if it is the next token, and reports whether it was.
+func (r *jsonReader) consume(c byte) bool {
+	if r.peek() != c {
+		return false
 	}
-	return len(data) > maxFieldNameBytes || bytes.Count(data, []byte("{"))+bytes.Count(data, []byte("[")) > maxJSONDepth
+	r.pos++
+	return true
 }
 
-// peek returns the kind of the next token without consuming it, or 0 if there is none.
-func (r *jsonReader) peek() jsontext.Kind { return r.tokens.PeekKind() }
-
-// readToken reads a token and checks the limits. It returns the token's literal text, which is part of r.data.
-func (r *jsonReader) readToken() ([]byte, error) {
-	start := r.tokens.InputOffset()
-	token, err := r.tokens.ReadToken()
+// readValue validates the next value, and returns its literal text, which is part of r.data.
+func (r *jsonReader) readValue() ([]byte, error) {
+	begin := jsonscan.SkipSpace(r.data, r.pos)
+	end, err := bodyLimits.SkipValue(r.data, begin, r.depth+1)
 	if err != nil {
 		return nil, r.classifyError(err)
 	}
-	text := r.data[start:r.tokens.InputOffset()]
-	for text[0] <= ' ' || text[0] == ',' || text[0] == ':' {
-		text = text[1:]
-	}
-	switch depth := r.tokens.StackDepth(); {
-	case depth > maxJSONDepth:
-		return nil, errTooDeep
-	case len(text) > maxNumberLength && token.Kind() == '0':
-		return nil, errNumberTooLong
-	case len(text) > maxFieldNameBytes+len(`""`):
-		if parent, count := r.tokens.StackIndex(depth); parent == '{' && count%2 == 1 {
-			return nil, errNameTooLong
-		}
-	}
-	return text, nil
-}
-
-// surrogatePattern matches the escape sequence of a UTF-16 surrogate. Jackson reads an unpaired surrogate, but then
-// fails to write it in a response.
-var surrogatePattern = regexp.MustCompile(`^\\u[dD][89a-fA-F][[:xdigit:]]{2}`)
-
-// classifyError replaces an error of the decoder, which could quote the contents of a Secret.
-func (r *jsonReader) classifyError(err error) error {
-	switch syntax, isSyntax := errors.AsType[*jsontext.SyntacticError](err); {
-	case err == nil:
-		return nil
-	case !utf8.Valid(r.data):
-		return errInvalidUTF8
-	case isSyntax && surrogatePattern.Match(r.data[syntax.ByteOffset:]):
-		return errUnpairedSurrogate
-	}
-	return errInvalidJSON
-}
-
-// expectEOF returns an error if any input other than whitespace remains.
-func (r *jsonReader) expectEOF() error {
-	if _, err := r.tokens.ReadToken(); !errors.Is(err, io.EOF) {
-		return errInvalidJSON
-	}
-	return nil
+	r.pos = end
+	return r.data[begin:end], nil
 }
 
 // skipValue validates and discards the next value.
 func (r *jsonReader) skipValue() error {
-	if !r.checksEveryToken {
-		_, err := r.tokens.ReadValue()
-		return r.classifyError(err)
+	_, err := r.readValue()
+	return err
+}
+
+// classifyError replaces an error of a parser, which could quote the contents of a Secret.
+func (r *jsonReader) classifyError(err error) error {
+	switch {
+	case errors.Is(err, jsonscan.ErrTooDeep):
+		return errTooDeep
+	case errors.Is(err, jsonscan.ErrNumberTooLong):
+		return errNumberTooLong
+	case errors.Is(err, jsonscan.ErrNameTooLong):
+		return errNameTooLong
 	}
-	for depth := r.tokens.StackDepth(); ; {
-		if _, err := r.readToken(); err != nil || r.tokens.StackDepth() == depth {
-			return err
+	return cmp.Or(validateText(r.data), errInvalidJSON)
+}
+
+// finish returns an error if any input other than whitespace remains, or if the input is not valid Unicode.
+func (r *jsonReader) finish() error {
+	if jsonscan.SkipSpace(r.data, r.pos) < len(r.data) {
+		return errInvalidJSON
+	}
+	return validateText(r.data)
+}
+
+// validateText verifies that JSON is UTF-8, and that its escapes contain no unpaired UTF-16 surrogate. Jackson reads an
+// unpaired surrogate, but then fails to write it in a response.
+func validateText(data []byte) error {
+	if !utf8.Valid(data) {
+		return errInvalidUTF8
+	}
+	for {
+		i := bytes.IndexByte(data, '\\')
+		if i < 0 || i+1 == len(data) {
+			return nil
 		}
+		escape := data[i:]
+		first := parseUnicodeEscape(escape)
+		if !utf16.IsSurrogate(first) {
+			data = escape[len(`\\`):]
+			continue
+		}
+		second := parseUnicodeEscape(escape[unicodeEscapeLength:])
+		if utf16.DecodeRune(first, second) == utf8.RuneError {
+			return errUnpairedSurrogate
+		}
+		data = escape[2*unicodeEscapeLength:]
 	}
+}
+
+const unicodeEscapeLength = len(`\u0000`)
+
+// parseUnicodeEscape returns the value of the Unicode escape at the start of text, or 0 if there is none.
+func parseUnicodeEscape(text []byte) rune {
+	if len(text) < unicodeEscapeLength || !bytes.HasPrefix(text, []byte(`\u`)) {
+		return 0
+	}
+	value, err := strconv.ParseUint(string(text[len(`\u`):unicodeEscapeLength]), 16, 16)
+	if err != nil {
+		return 0
+	}
+	return rune(value)
 }
 
 // consumeNull consumes null if it is next, and reports whether it was.
@@ -135,27 +150,51 @@ func (r *jsonReader) consumeNull() (bool, error) {
 
 // readString reads a string and returns its unescaped value. name is used in the error message.
 func (r *jsonReader) readString(name string) ([]byte, error) {
-	switch text, err := r.readToken(); {
-	case err != nil:
+	text, err := r.readValue()
+	if err != nil {
 		return nil, err
-	case text[0] != '"':
+	}
+	if text[0] != '"' {
 		return nil, fmt.Errorf("%s is not a string", name)
-	case bytes.IndexByte(text, '\\') >= 0:
-		return jsontext.AppendUnquote(nil, text)
-	default:
+	}
+	if bytes.IndexByte(text, '\\') < 0 {
 		return text[1 : len(text)-1], nil
 	}
+	value, err := jsontext.AppendUnquote(nil, text)
+	if err != nil {
+		return nil, r.classifyError(err)
+	}
+	return value, nil
+}
+
+// readName reads the name of a member, and the colon after it.
+func (r *jsonReader) readName() ([]byte, error) {
+	if r.peek() != '"' {
+		return nil, errInvalidJSON
+	}
+	begin := r.pos
+	name, err := r.readString("field name")
+	if err != nil {
+		return nil, err
+	}
+	if r.pos-begin > maxFieldNameBytes+len(`""`) {
+		return nil, errNameTooLong
+	}
+	if !r.consume(':') {
+		return nil, errInvalidJSON
+	}
+	return name, nil
 }
 
 // readObject reads an object, and calls f to read the value of each member. A duplicate name is an error, because
 // parsers disagree about which value applies.
 func (r *jsonReader) readObject(f func(name []byte) error) error {
-	if text, err := r.readToken(); err != nil || text[0] != '{' {
-		return cmp.Or(err, errNotObject)
+	if !r.consume('{') {
+		return cmp.Or(r.skipValue(), errNotObject)
 	}
 	var seen fieldNameSet
 	return r.readUntil('}', func(r *jsonReader) error {
-		name, err := r.readString("field name")
+		name, err := r.readName()
 		if err != nil {
 			return err
 		}
@@ -168,21 +207,28 @@ func (r *jsonReader) readObject(f func(name []byte) error) error {
 
 // readArray reads an array, and calls f to read each element. name is used in the error message.
 func (r *jsonReader) readArray(name string, f func(*jsonReader) error) error {
-	if text, err := r.readToken(); err != nil || text[0] != '[' {
-		return cmp.Or(err, fmt.Errorf("%s is not a list", name))
+	if !r.consume('[') {
+		return cmp.Or(r.skipValue(), fmt.Errorf("%s is not a list", name))
 	}
 	return r.readUntil(']', f)
 }
 
 // readUntil reads items with f, and then the closing bracket.
-func (r *jsonReader) readUntil(closing jsontext.Kind, f func(*jsonReader) error) error {
-	for r.peek() != closing {
+func (r *jsonReader) readUntil(closing byte, f func(*jsonReader) error) error {
+	if r.consume(closing) {
+		return nil
+	}
+	r.depth++
+	for hasItem := true; hasItem; hasItem = r.consume(',') {
 		if err := f(r); err != nil {
 			return err
 		}
 	}
-	_, err := r.readToken()
-	return err
+	r.depth--
+	if !r.consume(closing) {
+		return errInvalidJSON
+	}
+	return nil
 }
 
 // fieldNameSet is a set of JSON field names. It stores the first names in an array, so that a small set needs no map.
