@@ -47,6 +47,12 @@ var asciiSortWeights = func() (w [128]uint8) {
 
 // compareCollated compares two strings as utf8mb4_unicode_ci does.
 func compareCollated(a, b string) int {
+	shared := 0 // Most of two IDs is the same.
+	for shared < min(len(a), len(b)) && a[shared] == b[shared] && a[shared] < 0x80 {
+		shared++
+	}
+	a, b = a[shared:], b[shared:]
+
 	if !isASCII(a) || !isASCII(b) {
 		a, b = cats.Fold(a), cats.Fold(b)
 	}
