@@ -172,7 +172,7 @@ demo: bin/prepare ## Deploy a sample application and roll back a bad canary (KEE
 bench: bin/bench ## Benchmark deploys, reads and cache lag against the built-in provider; integration/benchmarks/README.md lists the other benchmarks
 	@bin/bench
 
-benchmarks := $(addprefix bench-,accounts cache failover fleet hub operations outages pipelines release rollouts search watchcheck)
+benchmarks := $(addprefix bench-,accounts cache failover fleet hub operations outages pipelines providers release rollouts search watchcheck)
 .PHONY: $(benchmarks)
 bench-failover bench-release bench-rollouts: bin/agent-fleet
 $(benchmarks): bench-%: bin/bench

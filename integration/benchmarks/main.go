@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/integration/benchmarks/operations"
 	"github.com/fairlead/fairlead/integration/benchmarks/outages"
 	"github.com/fairlead/fairlead/integration/benchmarks/pipelines"
+	"github.com/fairlead/fairlead/integration/benchmarks/providers"
 	"github.com/fairlead/fairlead/integration/benchmarks/release"
 	"github.com/fairlead/fairlead/integration/benchmarks/rollouts"
 	"github.com/fairlead/fairlead/integration/benchmarks/search"
@@ -29,6 +30,7 @@ var benchmarks = []struct {
 	run        func(ctx context.Context, arguments []string) error
 }{
 	{"deploy", "deploy, read and freshness beside a stock account; this one runs if no name is given", deploy.Run},
+	{"providers", "what a growing fleet costs with the built-in provider and with Fairlead", providers.Run},
 	{"pipelines", "pipeline times and failure reasons through Orca, beside a stock account", pipelines.Run},
 	{"operations", "many operations at once beside kubectl processes", operations.Run},
 	{"cache", "the caching's figures on a fleet of fake API servers", cache.Run},

@@ -27,6 +27,10 @@ import (
 
 // Fleet serves the API servers of many clusters on one listener.
 type Fleet struct {
+	// CompressesLists makes the clusters compress large lists, as an API server does. Faults then cannot delay or break
+	// a part of a list. It must be set before the first request.
+	CompressesLists bool
+
 	listener    net.Listener
 	certificate tls.Certificate
 	ca          []byte
@@ -171,6 +175,10 @@ func (f *Fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 	case r.Header.Get("Authorization") != "Bearer "+f.token:
 		writeError(w, unauthorizedError())
+	case f.CompressesLists && acceptsCompressedList(r):
+		compressor := &compressingWriter{ResponseWriter: w}
+		c.serve(compressor, r, "/"+path, connection)
+		compressor.close()
 	default:
 		c.serve(w, r, "/"+path, connection)
 	}

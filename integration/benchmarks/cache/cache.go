@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -36,6 +37,7 @@ type options struct {
 	databases []string
 	// databaseMiB is the size of the database's buffer pool and of its log. Zero selects testenv's defaults.
 	databaseMiB int
+	fields      cachefields.Mode
 }
 
 // scenarios lists the scenarios in the order in which they run.
@@ -53,7 +55,7 @@ var scenarios = []struct {
 // Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench cache", flag.ExitOnError)
-	var s options
+	s := options{fields: cachefields.Full}
 	names := make([]string, 0, len(scenarios))
 	for _, f := range scenarios {
 		names = append(names, f.name)
@@ -76,6 +78,10 @@ func Run(ctx context.Context, arguments []string) error {
 			testenv.BridgeProgram: filepath.Join(dir, testenv.BridgeProgram),
 			testenv.AgentProgram:  filepath.Join(dir, testenv.AgentProgram),
 		}
+		return err
+	})
+	flags.Func("fields", "the agent's kubernetes.cacheFields (default full)", func(value string) (err error) {
+		s.fields, err = cachefields.ParseMode(value)
 		return err
 	})
 	databases := flags.String("databases", testenv.DefaultDatabase(),

@@ -92,7 +92,7 @@ func (p *fixture) setUp(ctx context.Context, accounts int,
 		},
 		ConfigureAgent: func(config map[string]any) {
 			config["kubernetes"].(map[string]any)["accounts"] = declared
-			delete(config["kubernetes"].(map[string]any), "cacheFields") // The fleet benchmark measures reduced rows.
+			config["kubernetes"].(map[string]any)["cacheFields"] = p.bench.fields
 			config["logging"] = map[string]any{"level": "warn", "format": "text"}
 			link := config["clouddriver"].(map[string]any)
 			if p.proxy == nil {

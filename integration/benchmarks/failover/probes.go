@@ -3,7 +3,6 @@ package failover
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"time"
 
@@ -93,13 +92,4 @@ func (b *bench) measureCacheLag(ctx context.Context) (took []float64) {
 		_ = backoff.Sleep(ctx, 100*time.Millisecond)
 	}
 	return took
-}
-
-// percentile returns the q-quantile of values, or 0 if values is empty.
-func percentile(values []float64, q float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	return sorted[min(int(q*float64(len(sorted))), len(sorted)-1)]
 }

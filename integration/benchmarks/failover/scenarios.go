@@ -197,15 +197,15 @@ func measureRollingRestart(ctx context.Context, b *bench) error {
 	b.Record(measurement.Measurement{
 		Description: fmt.Sprintf("three bridges, then %d agents at once: a change is in the table, p50 of %d", b.agents,
 			len(took)),
-		Value: percentile(took, 0.5),
+		Value: measurement.Percentile(took, 0.5),
 		Unit:  "s",
 	})
 	b.Record(measurement.Measurement{
 		Description: "… p99",
-		Value:       percentile(took, 0.99),
+		Value:       measurement.Percentile(took, 0.99),
 		Unit:        "s",
 		Target:      "≤ 10 s",
-		Met:         measurement.AtMost(percentile(took, 0.99), 10),
+		Met:         measurement.AtMost(measurement.Percentile(took, 0.99), 10),
 	})
 	b.recordCalls(c)
 	return b.recordNeedlessWrites(ctx)
@@ -257,10 +257,10 @@ func measureFlapping(ctx context.Context, b *bench) error {
 	}
 	b.Record(measurement.Measurement{
 		Description: fmt.Sprintf("a change is in the table, p50 of %d", len(took)),
-		Value:       percentile(took, 0.5),
+		Value:       measurement.Percentile(took, 0.5),
 		Unit:        "s",
 	})
-	b.Record(measurement.Measurement{Description: "… p99", Value: percentile(took, 0.99), Unit: "s"})
+	b.Record(measurement.Measurement{Description: "… p99", Value: measurement.Percentile(took, 0.99), Unit: "s"})
 	b.recordCalls(c)
 	return b.recordNeedlessWrites(ctx)
 }
@@ -299,7 +299,7 @@ func quarterMedian(memory [][]float64, process, n int) float64 {
 	for _, m := range memory[n*len(memory)/4 : (n+1)*len(memory)/4] {
 		values = append(values, m[process])
 	}
-	return percentile(values, 0.5)
+	return measurement.Percentile(values, 0.5)
 }
 
 // residentByProcess returns the resident memory of each bridge and of the agent process, in MiB. The value is 0 for a

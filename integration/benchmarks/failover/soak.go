@@ -131,12 +131,12 @@ func runSoak(ctx context.Context, b *bench) error {
 	}
 	b.Record(measurement.Measurement{
 		Description: fmt.Sprintf("%d mishaps in %s: a change is in the table, p50 of %d", soakHours, b.soakDuration, len(took)),
-		Value:       percentile(took, 0.5),
+		Value:       measurement.Percentile(took, 0.5),
 		Unit:        "s",
 		Target:      "≤ 1 s",
-		Met:         measurement.AtMost(percentile(took, 0.5), 1),
+		Met:         measurement.AtMost(measurement.Percentile(took, 0.5), 1),
 	})
-	b.Record(measurement.Measurement{Description: "… p99", Value: percentile(took, 0.99), Unit: "s"})
+	b.Record(measurement.Measurement{Description: "… p99", Value: measurement.Percentile(took, 0.99), Unit: "s"})
 	for i, metric := range usageMetrics {
 		early, late := median(samples[soakHours/4:soakHours/2], i), median(samples[3*soakHours/4:], i)
 		b.Record(measurement.Measurement{
@@ -199,5 +199,5 @@ func median(samples []usageSample, i int) float64 {
 	for _, d := range samples {
 		values = append(values, d[i])
 	}
-	return percentile(values, 0.5)
+	return measurement.Percentile(values, 0.5)
 }

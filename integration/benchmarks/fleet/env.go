@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/orca"
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/population"
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/stubs"
 	orcatest "github.com/fairlead/fairlead/integration/internal/orca"
@@ -29,8 +30,7 @@ func (b *bench) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.clusters = &clusters{servers: servers, prefix: "fleet", teamClusters: b.teamClusters,
-		sizes: map[string]applicationSize{}}
+	b.clusters = &clusters{population.New(servers, "fleet", b.teamClusters)}
 	b.Logf("starting Spinnaker and two bridges in %s", b.dir)
 	bridge, err := testenv.FindProgram(ctx, b.dir, testenv.BridgeProgram)
 	if err != nil {
@@ -46,7 +46,7 @@ func (b *bench) start(ctx context.Context) (err error) {
 		return err
 	}
 	b.cleanups.Add(b.db.Close)
-	for _, name := range []string{orca.Application, tiny, platform, teamName(0)} {
+	for _, name := range []string{orca.Application, tiny, platform, population.TeamName(0)} {
 		if err := orcatest.CreateApplication(ctx, b.env, name); err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func (b *bench) start(ctx context.Context) (err error) {
 	}
 	b.cleanups.Add(b.stubs.Stop)
 	stop := startBackground(context.WithoutCancel(ctx),
-		func(ctx context.Context) { b.clusters.churn(ctx, b.churnRate) })
+		func(ctx context.Context) { b.clusters.Churn(ctx, b.churnRate) })
 	b.cleanups.Add(func() error { stop(); return nil })
 	b.printAddresses()
 	return nil

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/population"
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/stubs"
 	"github.com/fairlead/fairlead/integration/internal/measurement"
@@ -85,9 +86,10 @@ func parseOptions(arguments []string) (options, error) {
 	steps := flags.String("steps", "100,500", "comma-separated fleet sizes to measure, besides 20 and -accounts")
 	flags.BoolVar(&o.objectivesOnly, "objectives-only", false, "skip the measurements that no objective needs")
 	flags.BoolVar(&o.quick, "quick", false, "use a small fleet, with short warm-ups and measurements")
-	flags.IntVar(&o.teamClusters, "team-clusters", 25, "number of clusters in which each team application runs")
+	flags.IntVar(&o.teamClusters, "team-clusters", population.DefaultTeamClusters,
+		"number of clusters in which each team application runs")
 	flags.IntVar(&o.tabs, "tabs", 50, "number of open Deck tabs")
-	flags.Float64Var(&o.churnRate, "churn", 0.1, "changes per second for each account")
+	flags.Float64Var(&o.churnRate, "churn", population.DefaultChurnRate, "changes per second for each account")
 	flags.IntVar(&o.heapMiB, "heap", 3072, "Clouddriver's heap, in MiB")
 	flags.IntVar(&o.databaseMiB, "database", 7168, "the database's buffer pool, in MiB")
 	flags.Func("fields", "the fleet's kubernetes.cacheFields (default reduced)", func(value string) (err error) {

@@ -6,11 +6,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/population"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestRequest_RejectsIncompleteResponses(t *testing.T) {
-	c := &clusters{sizes: map[string]applicationSize{tiny: {workloads: 1, pods: 2}}}
+	c := &clusters{population.New(nil, "", 1)}
+	c.Sizes[tiny] = population.ApplicationSize{Workloads: 1, Pods: 2}
 	groups, valid := c.view(tiny, "serverGroups"), []byte(`[{"instances":[{},{}]}]`)
 	must.NoError(t, groups.validate(http.StatusOK, valid))
 	if groups.validate(http.StatusForbidden, valid) == nil {

@@ -25,10 +25,10 @@ const (
 
 // grow adds accounts until the fleet has the given size, and measures their first sync.
 func (b *bench) grow(ctx context.Context, size int) error {
-	resources := b.clusters.resources
-	accounts := b.clusters.growTo(size)
-	resources = b.clusters.resources - resources
-	b.Logf("adding %d accounts, for a total of %d resources", len(accounts), b.clusters.resources)
+	resources := b.clusters.Resources
+	accounts := b.clusters.GrowTo(size)
+	resources = b.clusters.Resources - resources
+	b.Logf("adding %d accounts, for a total of %d resources", len(accounts), b.clusters.Resources)
 	began, recordCPU := time.Now(), b.trackCPU("first sync")
 	if err := b.joinClusters(ctx, accounts); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (b *bench) joinClusters(ctx context.Context, added []*fakekube.Cluster) err
 
 // accountNames returns the names of all accounts, including the target of the pipelines.
 func (b *bench) accountNames() []string {
-	return append([]string{b.env.Clusters[0].Account}, b.clusters.names...)
+	return append([]string{b.env.Clusters[0].Account}, b.clusters.Names...)
 }
 
 // awaitAccounts waits until the list at path has an item for each account.

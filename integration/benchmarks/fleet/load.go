@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/lag"
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/population"
 	"github.com/fairlead/fairlead/integration/internal/measurement"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv"
@@ -42,16 +43,16 @@ type deckTabs struct {
 // refreshRequests returns what Deck requests every refreshInterval.
 func (c *clusters) refreshRequests(application string) []request {
 	requests := c.views(application, "clusters", "serverGroupManagers", "loadBalancers")
-	if c.sizes[application].workloads <= maxDeckClusters {
+	if c.Sizes[application].Workloads <= maxDeckClusters {
 		requests = append(requests, c.view(application, "serverGroups"))
 	}
 	prefix := "/applications/" + application
-	return append(requests, search(application, "securityGroups", c.sizes[application].policies),
+	return append(requests, search(application, "securityGroups", c.Sizes[application].Policies),
 		request{name: "tasks", count: countItems, path: prefix + "/tasks?statuses=RUNNING,SUSPENDED,NOT_STARTED"},
 		request{name: "pipelines", count: countItems,
 			path: prefix + "/pipelines?expand=true&limit=30&statuses=RUNNING,SUSPENDED,PAUSED,NOT_STARTED"},
 		request{name: "fairlead-accounts", count: countAccountViews, minItems: 1, maxItems: 1,
-			path: "/manifests/" + c.names[0] + "/" + application + "/fairlead-accounts"})
+			path: "/manifests/" + c.Names[0] + "/" + application + "/fairlead-accounts"})
 }
 
 // applicationOf returns the application that tab n of count shows. Two tabs show platform, and one shows the
@@ -61,9 +62,9 @@ func (d *deckTabs) applicationOf(n, count int) (kind, application string) {
 		return platform, platform
 	}
 	if n == count/4 {
-		return "batch", batchName(0)
+		return "batch", population.BatchName(0)
 	}
-	return "team", teamName(n * d.clusters.teamCount() / count)
+	return "team", population.TeamName(n * d.clusters.TeamCount() / count)
 }
 
 // open loads each tab once, in turn, and keeps only the times of the pages.
@@ -132,7 +133,7 @@ func (b *bench) measureLoad(ctx context.Context) error {
 	tabs.open(ctx, b.tabs)
 	runtime.GC()
 	b.Logf("%d tabs, %d pipelines at a time and %.0f changes per second for %s", b.tabs, concurrentPipelines,
-		b.churnRate*float64(len(b.clusters.names)), b.scale(loadPeriod))
+		b.churnRate*float64(len(b.clusters.Names)), b.scale(loadPeriod))
 	end, recordCPU := time.Now().Add(b.scale(loadPeriod)), b.trackCPU("load")
 	finish := b.startPipelines(ctx, gate, concurrentPipelines)
 	var open sync.WaitGroup
@@ -146,8 +147,8 @@ func (b *bench) measureLoad(ctx context.Context) error {
 	recordCPU()
 	for _, name := range slices.Sorted(maps.Keys(tabs.milliseconds)) {
 		samples := tabs.milliseconds[name]
-		b.record(fmt.Sprintf("%s (p95 %.0f ms), median of %d", name, percentile(samples, 0.95), len(samples)),
-			percentile(samples, 0.5), "ms")
+		b.record(fmt.Sprintf("%s (p95 %.0f ms), median of %d", name, measurement.Percentile(samples, 0.95), len(samples)),
+			measurement.Percentile(samples, 0.5), "ms")
 	}
 	b.results.hasPages = true
 	b.results.failedPages = len(tabs.errs)
@@ -173,8 +174,8 @@ func (b *bench) checkClouddriverIdle(ctx context.Context) error {
 }
 
 func (b *bench) measureLag(ctx context.Context, end time.Time) error {
-	lags, err := lag.Measure(ctx, b.db, probeInterval, b.clusters.probes, end)
-	for _, probe := range b.clusters.probes {
+	lags, err := lag.Measure(ctx, b.db, probeInterval, b.clusters.Probes, end)
+	for _, probe := range b.clusters.Probes {
 		for len(probe.Pods) > 0 {
 			probe.RemovePod(0)
 		}
@@ -182,8 +183,8 @@ func (b *bench) measureLag(ctx context.Context, end time.Time) error {
 	if err != nil {
 		return fmt.Errorf("measure lag: %w", err)
 	}
-	b.results.lag = percentile(lags, 0.99)
-	b.record(fmt.Sprintf("lag, p50 of %d", len(lags)), percentile(lags, 0.5), "s")
+	b.results.lag = measurement.Percentile(lags, 0.99)
+	b.record(fmt.Sprintf("lag, p50 of %d", len(lags)), measurement.Percentile(lags, 0.5), "s")
 	b.record("lag, p99", b.results.lag, "s")
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/orca"
+	"github.com/fairlead/fairlead/integration/internal/measurement"
 	orcatest "github.com/fairlead/fairlead/integration/internal/orca"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv"
@@ -52,14 +53,8 @@ func (b *bench) startPipelines(ctx context.Context, gate *testenv.REST, concurre
 
 // deploy rolls out a new revision of a Deployment, and returns the duration of the stage as Orca reports it.
 func (b *bench) deploy(ctx context.Context, gate *testenv.REST, name string) (time.Duration, error) {
-	client, labels := orca.Client{REST: *gate, IsGate: true}, object{"app": name}
-	container := object{"name": "main", "image": "registry.example.com/web:" + rand.Text(),
-		"readinessProbe": object{"tcpSocket": object{"port": 8080}, "periodSeconds": 1}}
-	id, err := client.Start(ctx, orca.DeployStage(b.env.Clusters[0].Account, object{
-		"apiVersion": "apps/v1", "kind": "Deployment", "metadata": object{"namespace": "default", "name": name},
-		"spec": object{"replicas": 2, "revisionHistoryLimit": 2, "selector": object{"matchLabels": labels},
-			"template": object{"metadata": object{"labels": labels}, "spec": object{"containers": []any{container}}}},
-	}))
+	client := orca.Client{REST: *gate, IsGate: true}
+	id, err := client.Start(ctx, orca.DeployStage(b.env.Clusters[0].Account, orca.Deployment(name, rand.Text())))
 	if err != nil {
 		return 0, err
 	}
@@ -76,9 +71,9 @@ func (b *bench) deploy(ctx context.Context, gate *testenv.REST, name string) (ti
 
 // recordStages returns the median stage time, and an error if any stage failed.
 func (b *bench) recordStages(r stageResults) (median float64, err error) {
-	if median = percentile(r.seconds, 0.5); median > 0 {
+	if median = measurement.Percentile(r.seconds, 0.5); median > 0 {
 		b.record(fmt.Sprintf("Deploy stage, median of %d", len(r.seconds)), median, "s")
-		b.record("Deploy stage, slowest", percentile(r.seconds, 1), "s")
+		b.record("Deploy stage, slowest", measurement.Percentile(r.seconds, 1), "s")
 	}
 	b.record("failed stages", float64(len(r.errs)), "stages")
 	return median, firstErrors(r.errs)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/population"
+	"github.com/fairlead/fairlead/integration/internal/measurement"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -53,17 +55,17 @@ func (b *bench) measureReads(ctx context.Context) error {
 	if times.tiny = measure(user, 10*time.Second, c.allViews(tiny)...); times.tiny > 0 {
 		b.record("tiny, five views", times.tiny, "ms")
 	}
-	measure(user, 2*time.Second, controlRequest(c.names[0]))
+	measure(user, 2*time.Second, controlRequest(c.Names[0]))
 	if !b.objectivesOnly {
-		measure(user, 2*time.Second, search(tiny, "securityGroups", c.sizes[tiny].policies))
-		measure(user, 2*time.Second, search(tiny, "serverGroups", c.sizes[tiny].workloads))
+		measure(user, 2*time.Second, search(tiny, "securityGroups", c.Sizes[tiny].Policies))
+		measure(user, 2*time.Second, search(tiny, "serverGroups", c.Sizes[tiny].Workloads))
 		measure(b.env.REST(), 3*time.Second, b.applicationsRequest("/applications?restricted=false&expand=true"),
 			b.applicationsRequest("/applications?restricted=false&expand=false"))
 	}
 	times.platform = measure(user, 12*time.Second, c.refreshedViews(platform)...)
 	if times.platform > 0 {
 		b.record("platform, two refreshed views", times.platform, "ms")
-		b.record("platform, two refreshed views, per account", times.platform/float64(len(c.names)), "ms")
+		b.record("platform, two refreshed views, per account", times.platform/float64(len(c.Names)), "ms")
 	}
 	if !b.objectivesOnly {
 		measure(user, 3*time.Second, c.views(platform, "clusters", "serverGroups")...)
@@ -72,16 +74,16 @@ func (b *bench) measureReads(ctx context.Context) error {
 	case b.isDisconnected:
 	case b.isBaseline:
 		b.results.baseline = times
-		b.results.batchBaseline = measure(user, 0, c.refreshedViews(batchName(0))...)
+		b.results.batchBaseline = measure(user, 0, c.refreshedViews(population.BatchName(0))...)
 		b.record("batch, two refreshed views", b.results.batchBaseline, "ms")
-	case len(c.names) == b.accounts:
+	case len(c.Names) == b.accounts:
 		b.results.full = times
-		measure(user, 0, c.refreshedViews(batchName(0))...) // As in the baseline, the first request does not count.
+		measure(user, 0, c.refreshedViews(population.BatchName(0))...) // As in the baseline, the first request does not count.
 		errs = append(errs, b.measureRefreshes(ctx, user))
 	default:
-		b.results.previousAccounts = len(c.names)
-		b.results.previousPerAccount = times.platform / float64(len(c.names))
-		if len(c.names) == referenceAccounts {
+		b.results.previousAccounts = len(c.Names)
+		b.results.previousPerAccount = times.platform / float64(len(c.Names))
+		if len(c.Names) == referenceAccounts {
 			b.results.reference = times
 		}
 	}
@@ -93,14 +95,14 @@ func (b *bench) measureReads(ctx context.Context) error {
 func (b *bench) measureRefreshes(ctx context.Context, user *testenv.REST) error {
 	b.results.refresh = 0
 	b.results.batchRefresh = 0
-	samples := map[string][]float64{platform: make([]float64, minSamples), batchName(0): make([]float64, minSamples)}
+	samples := map[string][]float64{platform: make([]float64, minSamples), population.BatchName(0): make([]float64, minSamples)}
 	for i := range minSamples {
 		recordCPU := b.trackCPU("churn")
 		if err := backoff.Sleep(ctx, b.scale(refreshInterval)); err != nil {
 			return err
 		}
 		recordCPU()
-		for _, application := range []string{platform, batchName(0)} {
+		for _, application := range []string{platform, population.BatchName(0)} {
 			for _, r := range b.clusters.refreshedViews(application) {
 				result, err := r.send(ctx, user)
 				if err != nil {
@@ -110,8 +112,8 @@ func (b *bench) measureRefreshes(ctx context.Context, user *testenv.REST) error 
 			}
 		}
 	}
-	b.results.refresh = percentile(samples[platform], 0.5)
-	b.results.batchRefresh = percentile(samples[batchName(0)], 0.5)
+	b.results.refresh = measurement.Percentile(samples[platform], 0.5)
+	b.results.batchRefresh = measurement.Percentile(samples[population.BatchName(0)], 0.5)
 	b.record("platform, two refreshed views, at Deck's interval", b.results.refresh, "ms")
 	b.record("batch, two refreshed views, at Deck's interval", b.results.batchRefresh, "ms")
 	return nil
@@ -125,7 +127,7 @@ func (b *bench) warmUp(ctx context.Context, user *testenv.REST) error {
 		period, b.warmPID = max(period, b.scale(warmUpPeriod)), b.env.Clouddriver.PID
 		maxPeriod = b.scale(2 * warmUpPeriod)
 	}
-	requests := append(slices.Repeat(b.clusters.allViews(tiny), 20), b.clusters.allViews(teamName(0))...)
+	requests := append(slices.Repeat(b.clusters.allViews(tiny), 20), b.clusters.allViews(population.TeamName(0))...)
 	n := 0
 	for began := time.Now(); time.Since(began) < period || n < warmUpRequests && time.Since(began) < maxPeriod; n++ {
 		mustSucceed := time.Since(began) > permissionsTTL || ctx.Err() != nil
@@ -153,7 +155,7 @@ func (b *bench) measureRequests(ctx context.Context, client *testenv.REST, perio
 	}
 	for i, r := range requests {
 		first, rest := samples[i][0], samples[i][1:]
-		median := percentile(rest, 0.5)
+		median := measurement.Percentile(rest, 0.5)
 		b.record(fmt.Sprintf("%s (first %.0f ms), median of %d", r.path, first, len(rest)), median, "ms")
 		sum += median
 	}
@@ -168,12 +170,4 @@ func (b *bench) measureBaseline(ctx context.Context) error {
 		return err
 	}
 	return b.measureReads(ctx)
-}
-
-// percentile returns the q-quantile of values, or 0 if there are none.
-func percentile(values []float64, q float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	return slices.Sorted(slices.Values(values))[min(int(q*float64(len(values))), len(values)-1)]
 }

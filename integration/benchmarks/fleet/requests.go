@@ -11,8 +11,14 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/population"
 	"github.com/fairlead/fairlead/testenv"
 )
+
+const tiny, platform = population.Tiny, population.Platform
+
+// clusters adds the requests for its applications to a fleet.
+type clusters struct{ *population.Clusters }
 
 const (
 	requestTimeout = 3 * time.Minute
@@ -78,18 +84,18 @@ func (r request) validate(status int, body []byte) error {
 
 // view returns the request for a view of an application. The view "application" is the application itself.
 func (c *clusters) view(application, view string) request {
-	size := c.sizes[application]
+	size := c.Sizes[application]
 	r := request{name: view, path: "/applications/" + application + "/" + view, count: countItems,
-		minItems: size.workloads, maxItems: size.workloads + maxTemporaryWorkloads}
+		minItems: size.Workloads, maxItems: size.Workloads + maxTemporaryWorkloads}
 	switch view {
 	case "application":
 		r.path, r.count = "/applications/"+application, countApplicationClusters
 	case "clusters":
 		r.count = countClusters
 	case "serverGroups":
-		r.count = withChildren(size.pods)
+		r.count = withChildren(size.Pods)
 	case "serverGroupManagers", "loadBalancers":
-		r.count = withChildren(size.workloads)
+		r.count = withChildren(size.Workloads)
 	}
 	return r
 }
@@ -121,7 +127,7 @@ func (b *bench) accountsRequest(path string) request {
 
 // applicationsRequest expects the fleet's applications, and those of the lag probes and the pipelines.
 func (b *bench) applicationsRequest(path string) request {
-	return request{path: path, count: countItems, minItems: len(b.clusters.sizes) + 2, maxItems: math.MaxInt}
+	return request{path: path, count: countItems, minItems: len(b.clusters.Sizes) + 2, maxItems: math.MaxInt}
 }
 
 func countItems(body []byte) (int, error) {

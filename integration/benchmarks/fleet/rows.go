@@ -10,6 +10,8 @@ import (
 
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/countingproxy"
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/lag"
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/population"
+	"github.com/fairlead/fairlead/integration/internal/measurement"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
@@ -78,9 +80,8 @@ func (b *bench) syncCohort(ctx context.Context, c *cohort) error {
 	if err := b.awaitDisconnected(ctx); err != nil {
 		return err
 	}
-	c.clusters = &clusters{servers: b.clusters.servers, prefix: fmt.Sprintf("set%02d", len(b.env.Agents)),
-		teamClusters: b.teamClusters, sizes: map[string]applicationSize{}}
-	accounts, err := b.defineAccounts(c.growTo(cohortAccounts))
+	c.clusters = &clusters{population.New(b.clusters.Servers, fmt.Sprintf("set%02d", len(b.env.Agents)), b.teamClusters)}
+	accounts, err := b.defineAccounts(c.GrowTo(cohortAccounts))
 	if err != nil {
 		return err
 	}
@@ -106,9 +107,9 @@ func (b *bench) syncCohort(ctx context.Context, c *cohort) error {
 	recordCPU()
 	diskAfter, err := b.diskBytes(ctx)
 	c.diskBytes = diskAfter - diskBefore
-	b.record(fmt.Sprintf("first sync of %d resources", c.resources), c.seconds, "s")
-	b.record("disk per resource", c.diskBytes/float64(c.resources), "B")
-	b.record("traffic per resource", c.sentBytes/float64(c.resources), "B")
+	b.record(fmt.Sprintf("first sync of %d resources", c.Resources), c.seconds, "s")
+	b.record("disk per resource", c.diskBytes/float64(c.Resources), "B")
+	b.record("traffic per resource", c.sentBytes/float64(c.Resources), "B")
 	return err
 }
 
@@ -144,13 +145,13 @@ func (b *bench) sustainsRate(ctx context.Context, c *cohort, rate float64) (bool
 	churnCtx, stop := context.WithDeadline(ctx, end)
 	defer stop()
 	made := make(chan int, 1)
-	go func() { made <- fakekube.Churn(churnCtx, c.workloads, rate, uint64(rate)) }()
-	lags, err := lag.Measure(ctx, b.db, lag.PollInterval, c.probes, end)
+	go func() { made <- fakekube.Churn(churnCtx, c.Workloads, rate, uint64(rate)) }()
+	lags, err := lag.Measure(ctx, b.db, lag.PollInterval, c.Probes, end)
 	changes := float64(<-made)
 	if err != nil {
 		return false, err
 	}
-	p99, actual := percentile(lags, 0.99), changes/ratePeriod.Seconds()
+	p99, actual := measurement.Percentile(lags, 0.99), changes/ratePeriod.Seconds()
 	b.Logf("%.0f changes per second: p99 lag %.2f s, %.0f bytes each", actual, p99, (c.traffic()-traffic)/changes)
 	recordCPU()
 	_, err = b.env.WaitForIdleCache(ctx)
@@ -174,12 +175,12 @@ func (b *bench) measureSwitch(ctx context.Context, c *cohort) error {
 	err = errors.Join(err, b.poll(ctx, 2*setupTimeout, func(ctx context.Context) error {
 		var hasFullRow bool
 		err := b.db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM cats_v1_pod WHERE id LIKE ? AND body LIKE ?)",
-			"kubernetes.v2:infrastructure:pod:"+c.prefix+"-%:"+platform+"-%", "%resourceVersion%").Scan(&hasFullRow)
+			"kubernetes.v2:infrastructure:pod:"+c.Prefix+"-%:"+platform+"-%", "%resourceVersion%").Scan(&hasFullRow)
 		if hasFullRow {
 			return errors.New("some pods have full rows")
 		}
 		return err
-	}), b.awaitHealthyCount(ctx, b.env.Bridges, 1+len(c.names)))
+	}), b.awaitHealthyCount(ctx, b.env.Bridges, 1+len(c.Names)))
 	if err == nil {
 		b.record("switch to reduced rows", time.Since(began).Seconds(), "s")
 		recordCPU()

@@ -124,7 +124,7 @@ func (b *bench) measureHeap(ctx context.Context) error {
 func (b *bench) measureDisk(ctx context.Context) error {
 	bytes, err := b.diskBytes(ctx)
 	if err == nil {
-		b.record(fmt.Sprintf("disk for %d resources", b.clusters.resources), bytes/mebibyte, "MiB")
+		b.record(fmt.Sprintf("disk for %d resources", b.clusters.Resources), bytes/mebibyte, "MiB")
 	}
 	return err
 }

@@ -56,6 +56,9 @@ func (w *Proxy) accept() {
 // Bytes returns the total number of bytes forwarded.
 func (w *Proxy) Bytes() int64 { return w.bytesUp.Load() + w.bytesDown.Load() }
 
+// BytesFromTarget returns the number of bytes that the target has sent.
+func (w *Proxy) BytesFromTarget() int64 { return w.bytesDown.Load() }
+
 func (w *Proxy) forward(to, from net.Conn, count *atomic.Int64) {
 	w.wg.Go(func() {
 		_, _ = io.Copy(to, io.TeeReader(from, countingWriter{count}))

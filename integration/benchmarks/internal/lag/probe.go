@@ -1,4 +1,4 @@
-// Package lag measures the time from a change in a fake cluster until it is readable in Clouddriver's tables.
+// Package lag measures the time from a change in a cluster until it is readable in Clouddriver's tables.
 package lag
 
 import (
@@ -29,13 +29,36 @@ const (
 // waits in its watch.
 func Measure(ctx context.Context, db *sql.DB, minInterval time.Duration, apps []*fakekube.Application,
 	end time.Time) ([]float64, error) {
+	probe := Probe{
+		Interval:     max(minInterval, accountProbeInterval/time.Duration(len(apps))),
+		PollInterval: PollInterval,
+		AddPod: func(_ context.Context, n int) (Pod, error) {
+			a := apps[n%len(apps)]
+			return Pod{Account: a.Cluster.Name, Namespace: a.Namespace, Name: a.AddPod()}, nil
+		},
+	}
+	return probe.Measure(ctx, db, end)
+}
+
+// Pod identifies a pod in a fleet.
+type Pod struct{ Account, Namespace, Name string }
+
+// Probe measures the lag of any clusters.
+type Probe struct {
+	// Interval is the time between two pods, and PollInterval is the time between two queries for missing pods.
+	Interval, PollInterval time.Duration
+	// AddPod creates the nth pod.
+	AddPod func(ctx context.Context, n int) (Pod, error)
+}
+
+// Measure creates pods until end, and returns the seconds until each pod could be read from the database.
+func (p Probe) Measure(ctx context.Context, db *sql.DB, end time.Time) ([]float64, error) {
 	ctx, cancel := context.WithDeadline(ctx, end.Add(drainTimeout))
 	defer cancel()
-	interval := max(minInterval, accountProbeInterval/time.Duration(len(apps)))
 	var lags []float64
 	var missing []any
-	createdAt, next := map[string]time.Time{}, time.Now().Add(PollInterval)
-	for range wake.Every(ctx, PollInterval) {
+	createdAt, next := map[string]time.Time{}, time.Now().Add(p.PollInterval)
+	for range wake.Every(ctx, p.PollInterval) {
 		stored, err := findPods(ctx, db, missing[:min(len(missing), maxPolledPods)])
 		if err != nil {
 			return nil, err
@@ -46,12 +69,15 @@ func Measure(ctx context.Context, db *sql.DB, minInterval time.Duration, apps []
 		}
 		// Catch up after a slow poll. Otherwise, a stall would have too few samples.
 		for len(createdAt) == 0 || next.Before(end) && next.Before(time.Now()) {
-			a := apps[len(createdAt)%len(apps)]
-			id, err := cats.MySQL.ID(cats.Key{Type: "pod", Scope: a.Namespace, Name: a.AddPod()}, a.Cluster.Name)
+			pod, err := p.AddPod(ctx, len(createdAt))
 			if err != nil {
 				return nil, err
 			}
-			createdAt[id], missing, next = next, append(missing, id), next.Add(interval)
+			id, err := cats.MySQL.ID(cats.Key{Type: "pod", Scope: pod.Namespace, Name: pod.Name}, pod.Account)
+			if err != nil {
+				return nil, err
+			}
+			createdAt[id], missing, next = next, append(missing, id), next.Add(p.Interval)
 		}
 		if len(missing) == 0 && !next.Before(end) {
 			return lags, nil

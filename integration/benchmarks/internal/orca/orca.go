@@ -140,3 +140,15 @@ func DeployStage(account string, manifests ...object) object {
 		"manifests": manifests, "moniker": object{"app": Application},
 	}
 }
+
+// Deployment returns a Deployment of two pods with a readiness probe.
+func Deployment(name, imageTag string) object {
+	labels := object{"app": name}
+	container := object{"name": "main", "image": "registry.example.com/web:" + imageTag,
+		"readinessProbe": object{"tcpSocket": object{"port": 8080}, "periodSeconds": 1}}
+	return object{
+		"apiVersion": "apps/v1", "kind": "Deployment", "metadata": object{"namespace": "default", "name": name},
+		"spec": object{"replicas": 2, "revisionHistoryLimit": 2, "selector": object{"matchLabels": labels},
+			"template": object{"metadata": object{"labels": labels}, "spec": object{"containers": []any{container}}}},
+	}
+}

@@ -126,3 +126,8 @@ func appendRandomHex(dst []byte, seed uint64, digits int) []byte {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, seed))
 	return hex.AppendEncode(dst, sum[:])[:len(dst)+digits]
 }
+
+// Deployments is the YAML of the Deployments whose pods were recorded. Their image is the placeholder IMAGE.
+//
+//go:embed testdata/deployments.yaml
+var Deployments string
