@@ -2,8 +2,8 @@
 // (testenv/fakekube), and each has a stub agent with a real session. Two bridges, the database, Clouddriver, Gate,
 // Fiat, Front50 and Orca are real.
 //
-// Every timed response is validated. A failed phase does not stop the run, but fails it, as does an objective that was
-// missed or not measured. README.md describes the method.
+// Every timed response is validated. A failed phase does not stop the run, but fails it, as does a missed requirement.
+// A missed goal is only reported. README.md describes the method.
 package fleet
 
 import (

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/population"
+	"github.com/fairlead/fairlead/integration/internal/measurement"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -27,7 +28,8 @@ func TestRequest_RejectsIncompleteResponses(t *testing.T) {
 	}
 }
 
-func TestCheckObjectives_FailsUnlessMeasuredAndMet(t *testing.T) {
+func TestCheckObjectives_ReportsEveryMissAndFailsForRequirements(t *testing.T) {
+	goals := []string{"slow tiny", "small gain", "slow refresh", "superlinear", "high lag", "slow stage", "slow batch"}
 	for name, change := range map[string]func(*results){
 		"slow tiny":    func(r *results) { r.full.tiny = 14 },
 		"small gain":   func(r *results) { r.baseline.platform = 2000 },
@@ -54,8 +56,17 @@ func TestCheckObjectives_FailsUnlessMeasuredAndMet(t *testing.T) {
 			heap: 500, lag: 0.5, emptyStage: 1, loadedStage: 1.4, killStages: stageResults{seconds: []float64{1}},
 		}}
 		must.NoError(t, b.checkObjectives(t.Context()))
-		if change(&b.results); b.checkObjectives(t.Context()) == nil {
-			t.Errorf("%s: the objectives are met", name)
+		change(&b.results)
+		err := b.checkObjectives(t.Context())
+		if !slices.Contains(goals, name) {
+			if err == nil {
+				t.Errorf("%s: the run passes", name)
+			}
+			continue
+		}
+		isMissed := func(m measurement.Measurement) bool { return !*m.Met }
+		if err != nil || !slices.ContainsFunc(b.Lines, isMissed) {
+			t.Errorf("%s: got the error %v, want only the report of a missed goal", name, err)
 		}
 	}
 }

@@ -37,15 +37,28 @@ type objective struct {
 	name, unit   string
 	value, limit float64
 	isMeasured   bool
+	// isRequired is false for a goal, which depends on the machine's speed.
+	isRequired bool
+}
+
+func (o objective) required() objective {
+	o.isRequired = true
+	return o
+}
+
+func valueObjective(name, unit string, value, limit float64) objective {
+	return objective{name: name, unit: unit, value: value, limit: limit, isMeasured: value > 0}
 }
 
 func ratioObjective(name string, value, reference, limit float64) objective {
-	return objective{name, "times", value / reference, limit, value > 0 && reference > 0}
+	return objective{name: name, unit: "times", value: value / reference, limit: limit,
+		isMeasured: value > 0 && reference > 0}
 }
 
 func failedStagesObjective(name string, stages stageResults) objective {
 	failed := len(stages.errs)
-	return objective{name, "stages", float64(failed), 0, failed+len(stages.seconds) > 0}
+	return objective{name: name, unit: "stages", value: float64(failed), isMeasured: failed+len(stages.seconds) > 0,
+		isRequired: true}
 }
 
 func (r *results) objectives(accounts int) []objective {
@@ -55,11 +68,11 @@ func (r *results) objectives(accounts int) []objective {
 		ratioObjective(fmt.Sprintf("platform per account, relative to %d accounts", r.previousAccounts),
 			r.full.platform/float64(accounts), r.previousPerAccount, 1),
 		ratioObjective("batch, relative to Clouddriver's own reads", r.batchRefresh, r.batchBaseline, 1.0/3),
-		{"bridge memory", "MiB", r.bridgeMemory, setup.BridgeMemoryLimitMiB, r.bridgeMemory > 0},
-		{"Clouddriver heap", "MiB", r.heap, 1024, r.heap > 0},
-		{"p99 lag", "s", r.lag, 1, r.lag > 0},
+		valueObjective("bridge memory", "MiB", r.bridgeMemory, setup.BridgeMemoryLimitMiB).required(),
+		valueObjective("Clouddriver heap", "MiB", r.heap, 1024).required(),
+		valueObjective("p99 lag", "s", r.lag, 1),
 		ratioObjective("Deploy stage, relative to an empty installation", r.loadedStage, r.emptyStage, 1.5),
-		{"failed pages", "pages", float64(r.failedPages), 0, r.hasPages},
+		{name: "failed pages", unit: "pages", value: float64(r.failedPages), isMeasured: r.hasPages, isRequired: true},
 		failedStagesObjective("failed stages under load", r.loadStages),
 		failedStagesObjective("failed stages during a mass reconnect", r.killStages),
 	}
@@ -85,7 +98,7 @@ func (b *bench) checkObjectives(context.Context) error {
 	return b.check(b.results.objectives(b.accounts))
 }
 
-// check prints objectives, and returns an error for each that was missed or not measured.
+// check prints objectives. It returns an error for each that was not measured, or that is required and was missed.
 func (b *bench) check(objectives []objective) error {
 	var errs []error
 	for _, o := range objectives {
@@ -94,7 +107,7 @@ func (b *bench) check(objectives []objective) error {
 			continue
 		}
 		b.recordObjective(o)
-		if o.value > o.limit {
+		if o.isRequired && o.value > o.limit {
 			errs = append(errs, fmt.Errorf("missed: %s", o.name))
 		}
 	}

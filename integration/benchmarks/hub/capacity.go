@@ -52,7 +52,7 @@ func (b *bench) overloadBridge(ctx context.Context, i *installation, period time
 	sample := connected[:min(len(connected), sampledDeploys)]
 	deployed := i.deployToEach(ctx, i.clients, sample)
 	// An agent that reaches its maximum age meanwhile can lose its place to another.
-	b.recordAtMost(fmt.Sprintf("failed deploys to %d connected accounts", len(sample)),
+	b.requireAtMost(fmt.Sprintf("failed deploys to %d connected accounts", len(sample)),
 		float64(len(sample)-len(deployed)), float64(len(sample)/100), "")
 	return nil
 }

@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -54,18 +53,11 @@ func (b *bench) recordGoal(applies bool, m measurement.Measurement) {
 	b.Record(m)
 }
 
-// recordAtMost prints a measurement with an upper limit that applies at any size.
-func (b *bench) recordAtMost(description string, value, limit float64, unit string) {
-	b.Record(atMost(description, value, limit, unit))
-}
-
-// missedGoals returns an error for each measurement that missed its goal.
-func missedGoals(lines []measurement.Measurement) (err error) {
-	for _, line := range lines {
-		if line.Met != nil && !*line.Met {
-			err = errors.Join(err, fmt.Errorf("missed goal: %s is %.4g, wanted %s", line.Description, line.Value,
-				line.Target))
-		}
+// requireAtMost prints a measurement with an upper limit that applies at any size, and fails the phase above it.
+func (b *bench) requireAtMost(description string, value, limit float64, unit string) {
+	m := atMost(description, value, limit, unit)
+	b.Record(m)
+	if !*m.Met {
+		b.violations = append(b.violations, fmt.Errorf("%s is %.4g, but must be %s", description, value, m.Target))
 	}
-	return err
 }

@@ -1,7 +1,8 @@
 // Package hub measures the bridges and their database with thousands of agents. The bridges, the database and the
 // sessions are real. The clusters behind the sessions are stubs (package stubs), and there is no Spinnaker.
 //
-// A failed phase does not stop the run, but fails it, as does a missed goal. README.md describes the method.
+// A failed phase does not stop the run, but fails it, as does a missed requirement. A missed goal is only reported.
+// README.md describes the method.
 package hub
 
 import (
@@ -22,6 +23,8 @@ type bench struct {
 	cleanups setup.Cleanups
 	// fleet is the installation of -agents and -bridges. It is nil until a phase needs it.
 	fleet *installation
+	// violations has the requirements that the current phase has missed.
+	violations []error
 }
 
 // Run runs the benchmark with the given command-line arguments and prints the results.

@@ -36,11 +36,11 @@ func TestCountSamples_FindsFunctionsInStacks(t *testing.T) {
 	}
 }
 
-func TestMissedGoals_RejectsUnknownValues(t *testing.T) {
+func TestRequireAtMost_RejectsUnknownValues(t *testing.T) {
 	b := &bench{}
-	b.recordAtMost("series for each agent", math.NaN(), maxSeriesPerAgent, "")
-	if missedGoals(b.Lines) == nil {
-		t.Error("a value that was not measured met its goal")
+	b.requireAtMost("series for each agent", math.NaN(), maxSeriesPerAgent, "")
+	if len(b.violations) == 0 {
+		t.Error("a value that was not measured met its limit")
 	}
 }
 

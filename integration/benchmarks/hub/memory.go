@@ -64,9 +64,9 @@ func (i *installation) recordMemory(period string) (err error) {
 	}
 
 	b := i.bench
-	b.recordAtMost("peak resident memory of a bridge "+period, residentMiB, float64(b.memoryMiB), "MiB")
+	b.requireAtMost("peak resident memory of a bridge "+period, residentMiB, float64(b.memoryMiB), "MiB")
 	b.record("peak of a bridge's cgroup "+period, chargedBytes/mebibyte, "MiB")
-	b.recordAtMost("OOM kills "+period, kills-i.recordedKills, 0, "")
+	b.requireAtMost("OOM kills "+period, kills-i.recordedKills, 0, "")
 	i.recordedKills = kills
 	return err
 }

@@ -73,10 +73,11 @@ func (b *bench) runCommand(ctx context.Context, command string) error {
 	defer cancel()
 	b.Figure = strings.Fields(command)[0]
 	b.Lines = nil
+	b.violations = nil
 
 	err = run(ctx)
 	b.PrintTable("results")
-	if err = errors.Join(err, missedGoals(b.Lines)); err != nil {
+	if err = errors.Join(append(b.violations, err)...); err != nil {
 		b.Logf("FAILED: %v", err)
 		return fmt.Errorf("%s: %w", b.Figure, err)
 	}

@@ -183,6 +183,6 @@ func (b *bench) recordWindow(w *window) {
 	b.record("sessions opened in the window", w.increase("fairlead_bridge_sessions_opened_total"), "")
 	b.record("accounts checked in the window", w.increase("fairlead_bridge_cache_audits_total"), "")
 	b.record("row groups compared in the window", w.comparisons, "")
-	b.recordAtMost("failed scrapes, probes and account watches", w.failedRequests, 0, "")
-	b.recordAtMost("fairlead status", w.statusSeconds, statusTimeout.Seconds(), "s")
+	b.requireAtMost("failed scrapes, probes and account watches", w.failedRequests, 0, "")
+	b.requireAtMost("fairlead status", w.statusSeconds, statusTimeout.Seconds(), "s")
 }
