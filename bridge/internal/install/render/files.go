@@ -49,7 +49,7 @@ var manualStepCommentPattern = regexp.MustCompile(`(?m)^ *# (?:Copy to |For stan
 	`If Spinnaker runs in another namespace|If you use a different plugins-root-path|Set the same database address|` +
 	`For agents in other clusters, set type|.fairlead agent join. uses the first name|On OpenShift, which assigns|` +
 	`Each patch spreads|Operator 1.2 ignores topology).*\n|` +
-	` To create this Secret, see docs/install\.md\.| Add the name of your load balancer\.|` +
+	` To create this Secret, see docs/guides/install\.md\.| Add the name of your load balancer\.|` +
 	` Created by operator/bridge-config\.yml\.`)
 
 // loadEmbeddedFile parses an embedded file, with the registry and the version filled in.
