@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -14,8 +15,15 @@ import (
 // the rows that it reads. The body must therefore describe exactly that row, refer only to rows of the same account,
 // and have the structure of Clouddriver's CacheData class.
 func validateBody(account string, key cats.Key, id string, body []byte) error {
+	// This comes first, because other errors quote the body, and the rejection must be valid UTF-8.
+	if err := validateText(body); err != nil {
+		return err
+	}
 	r := newJSONReader(body)
 	seen := 0
+	if r.peek() != '{' { // Report a syntax error in preference to "expected a JSON object".
+		return cmp.Or(r.skipValue(), errNotObject)
+	}
 	err := r.readObject(func(name []byte) error {
 		switch string(name) {
 		case "id":
@@ -33,7 +41,7 @@ func validateBody(account string, key cats.Key, id string, body []byte) error {
 		return fmt.Errorf("body has unknown field %q", truncate.Text(string(name), maxQuotedLength))
 	})
 	if err == nil {
-		err = r.finish()
+		err = r.expectEOF()
 	}
 	if err == nil && seen != 7 {
 		err = errors.New("body is missing id, attributes, or relationships")

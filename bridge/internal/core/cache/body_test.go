@@ -2,6 +2,7 @@ package cache
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -95,9 +96,9 @@ func FuzzReader(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := newJSONReader(data)
-		err := r.skipValue()
+		err := cmp.Or(validateText(data), r.skipValue())
 		if err == nil {
-			err = r.finish()
+			err = r.expectEOF()
 		}
 		valid := json.Valid(data) && utf8.Valid(data)
 		switch {

@@ -38,7 +38,8 @@ var (
 var bodyLimits = jsonscan.Limits{Depth: maxJSONDepth, NumberLength: maxNumberLength, NameBytes: maxFieldNameBytes}
 
 // jsonReader validates a body in a single pass. Each read method consumes one value, and verifies that it is valid JSON
-// (RFC 8259) within the limits above. finish verifies the rest. A jsonReader must not be used after an error.
+// (RFC 8259) within the limits above. The body must have passed validateText. A jsonReader must not be used after an
+// error.
 type jsonReader struct {
 	data []byte
 	pos  int
@@ -68,7 +69,7 @@ func (r *jsonReader) readValue() ([]byte, error) {
 	begin := jsonscan.SkipSpace(r.data, r.pos)
 	end, err := bodyLimits.SkipValue(r.data, begin, r.depth+1)
 	if err != nil {
-		return nil, r.classifyError(err)
+		return nil, classifyError(err)
 	}
 	r.pos = end
 	return r.data[begin:end], nil
@@ -81,7 +82,7 @@ func (r *jsonReader) skipValue() error {
 }
 
 // classifyError replaces an error of a parser, which could quote the contents of a Secret.
-func (r *jsonReader) classifyError(err error) error {
+func classifyError(err error) error {
 	switch {
 	case errors.Is(err, jsonscan.ErrTooDeep):
 		return errTooDeep
@@ -90,15 +91,15 @@ func (r *jsonReader) classifyError(err error) error {
 	case errors.Is(err, jsonscan.ErrNameTooLong):
 		return errNameTooLong
 	}
-	return cmp.Or(validateText(r.data), errInvalidJSON)
+	return errInvalidJSON
 }
 
-// finish returns an error if any input other than whitespace remains, or if the input is not valid Unicode.
-func (r *jsonReader) finish() error {
+// expectEOF returns an error if any input other than whitespace remains.
+func (r *jsonReader) expectEOF() error {
 	if jsonscan.SkipSpace(r.data, r.pos) < len(r.data) {
 		return errInvalidJSON
 	}
-	return validateText(r.data)
+	return nil
 }
 
 // validateText verifies that JSON is UTF-8, and that its escapes contain no unpaired UTF-16 surrogate. Jackson reads an
@@ -140,6 +141,14 @@ func parseUnicodeEscape(text []byte) rune {
 	return rune(value)
 }
 
+// rejectType returns typeErr for a value of the wrong type, or a syntax error if no value begins at the position.
+func (r *jsonReader) rejectType(typeErr error) error {
+	if c := r.peek(); c == '{' || c == '[' {
+		return typeErr
+	}
+	return cmp.Or(r.skipValue(), typeErr)
+}
+
 // consumeNull consumes null if it is next, and reports whether it was.
 func (r *jsonReader) consumeNull() (bool, error) {
 	if r.peek() != 'n' {
@@ -150,19 +159,19 @@ func (r *jsonReader) consumeNull() (bool, error) {
 
 // readString reads a string and returns its unescaped value. name is used in the error message.
 func (r *jsonReader) readString(name string) ([]byte, error) {
+	if r.peek() != '"' {
+		return nil, r.rejectType(fmt.Errorf("%s is not a string", name))
+	}
 	text, err := r.readValue()
 	if err != nil {
 		return nil, err
-	}
-	if text[0] != '"' {
-		return nil, fmt.Errorf("%s is not a string", name)
 	}
 	if bytes.IndexByte(text, '\\') < 0 {
 		return text[1 : len(text)-1], nil
 	}
 	value, err := jsontext.AppendUnquote(nil, text)
 	if err != nil {
-		return nil, r.classifyError(err)
+		return nil, classifyError(err)
 	}
 	return value, nil
 }
@@ -190,7 +199,7 @@ func (r *jsonReader) readName() ([]byte, error) {
 // parsers disagree about which value applies.
 func (r *jsonReader) readObject(f func(name []byte) error) error {
 	if !r.consume('{') {
-		return cmp.Or(r.skipValue(), errNotObject)
+		return r.rejectType(errNotObject)
 	}
 	var seen fieldNameSet
 	return r.readUntil('}', func(r *jsonReader) error {
@@ -208,7 +217,7 @@ func (r *jsonReader) readObject(f func(name []byte) error) error {
 // readArray reads an array, and calls f to read each element. name is used in the error message.
 func (r *jsonReader) readArray(name string, f func(*jsonReader) error) error {
 	if !r.consume('[') {
-		return cmp.Or(r.skipValue(), fmt.Errorf("%s is not a list", name))
+		return r.rejectType(fmt.Errorf("%s is not a list", name))
 	}
 	return r.readUntil(']', f)
 }
