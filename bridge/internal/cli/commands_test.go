@@ -208,7 +208,7 @@ func TestExitCodes_MatchDocumentation(t *testing.T) {
 	}{
 		{"statos", cmdutil.ExitUsage, `unknown command "statos"`},
 		{"account lits", cmdutil.ExitUsage, `unknown command "lits" for "fairlead account"; did you mean list?`},
-		{"account", 0, "Available Commands"},
+		{"account", 0, "Basic Commands"},
 		{"status --no-such-flag", cmdutil.ExitUsage, `unknown flag: --no-such-flag; run "fairlead status --help" for usage`},
 		{"account list -o", cmdutil.ExitUsage, `run "fairlead account list --help" for usage`},
 		{"account show", cmdutil.ExitUsage, "missing argument ACCOUNT; usage: fairlead account show ACCOUNT"},
