@@ -88,7 +88,8 @@ func (p *fixture) measureLoad(ctx context.Context, name string, rate float64,
 	if len(probes) < b.lagAccounts {
 		name += ", quiet account"
 	}
-	b.Record(measurement.Measurement{Description: name + ": p50 lag", Value: 1000 * measurement.Percentile(lags, 0.5), Unit: "ms"})
+	p50 := measurement.Percentile(lags, 0.5)
+	b.Record(measurement.Measurement{Description: name + ": p50 lag", Value: 1000 * p50, Unit: "ms"})
 	p99 := measurement.Percentile(lags, 0.99)
 	b.Record(measurement.Measurement{Description: name + ": p99 lag", Value: 1000 * p99, Unit: "ms", Target: "≤ 1 s",
 		Met: measurement.AtMost(p99, 1)})

@@ -147,7 +147,8 @@ func (b *bench) measureLoad(ctx context.Context) error {
 	recordCPU()
 	for _, name := range slices.Sorted(maps.Keys(tabs.milliseconds)) {
 		samples := tabs.milliseconds[name]
-		b.record(fmt.Sprintf("%s (p95 %.0f ms), median of %d", name, measurement.Percentile(samples, 0.95), len(samples)),
+		p95 := measurement.Percentile(samples, 0.95)
+		b.record(fmt.Sprintf("%s (p95 %.0f ms), median of %d", name, p95, len(samples)),
 			measurement.Percentile(samples, 0.5), "ms")
 	}
 	b.results.hasPages = true

@@ -74,11 +74,11 @@ func (b *bench) measureReads(ctx context.Context) error {
 	case b.isDisconnected:
 	case b.isBaseline:
 		b.results.baseline = times
-		b.results.batchBaseline = measure(user, 0, c.refreshedViews(population.BatchName(0))...)
+		b.results.batchBaseline = measure(user, 0, c.refreshedViews(firstBatch())...)
 		b.record("batch, two refreshed views", b.results.batchBaseline, "ms")
 	case len(c.Names) == b.accounts:
 		b.results.full = times
-		measure(user, 0, c.refreshedViews(population.BatchName(0))...) // As in the baseline, the first request does not count.
+		measure(user, 0, c.refreshedViews(firstBatch())...) // As in the baseline, the first request does not count.
 		errs = append(errs, b.measureRefreshes(ctx, user))
 	default:
 		b.results.previousAccounts = len(c.Names)
@@ -95,14 +95,14 @@ func (b *bench) measureReads(ctx context.Context) error {
 func (b *bench) measureRefreshes(ctx context.Context, user *testenv.REST) error {
 	b.results.refresh = 0
 	b.results.batchRefresh = 0
-	samples := map[string][]float64{platform: make([]float64, minSamples), population.BatchName(0): make([]float64, minSamples)}
+	samples := map[string][]float64{platform: make([]float64, minSamples), firstBatch(): make([]float64, minSamples)}
 	for i := range minSamples {
 		recordCPU := b.trackCPU("churn")
 		if err := backoff.Sleep(ctx, b.scale(refreshInterval)); err != nil {
 			return err
 		}
 		recordCPU()
-		for _, application := range []string{platform, population.BatchName(0)} {
+		for _, application := range []string{platform, firstBatch()} {
 			for _, r := range b.clusters.refreshedViews(application) {
 				result, err := r.send(ctx, user)
 				if err != nil {
@@ -113,7 +113,7 @@ func (b *bench) measureRefreshes(ctx context.Context, user *testenv.REST) error 
 		}
 	}
 	b.results.refresh = measurement.Percentile(samples[platform], 0.5)
-	b.results.batchRefresh = measurement.Percentile(samples[population.BatchName(0)], 0.5)
+	b.results.batchRefresh = measurement.Percentile(samples[firstBatch()], 0.5)
 	b.record("platform, two refreshed views, at Deck's interval", b.results.refresh, "ms")
 	b.record("batch, two refreshed views, at Deck's interval", b.results.batchRefresh, "ms")
 	return nil
@@ -171,3 +171,6 @@ func (b *bench) measureBaseline(ctx context.Context) error {
 	}
 	return b.measureReads(ctx)
 }
+
+// firstBatch returns the batch application whose views are measured.
+func firstBatch() string { return population.BatchName(0) }

@@ -80,7 +80,8 @@ func (b *bench) syncCohort(ctx context.Context, c *cohort) error {
 	if err := b.awaitDisconnected(ctx); err != nil {
 		return err
 	}
-	c.clusters = &clusters{population.New(b.clusters.Servers, fmt.Sprintf("set%02d", len(b.env.Agents)), b.teamClusters)}
+	prefix := fmt.Sprintf("set%02d", len(b.env.Agents))
+	c.clusters = &clusters{population.New(b.clusters.Servers, prefix, b.teamClusters)}
 	accounts, err := b.defineAccounts(c.GrowTo(cohortAccounts))
 	if err != nil {
 		return err

@@ -49,12 +49,15 @@ func drawChart(results []result) (string, error) {
 func (c *chart) addf(format string, arguments ...any) { fmt.Fprintf(c, format+"\n", arguments...) }
 
 func chartX(clusters float64) float64 {
-	return plotLeft + (plotRight-plotLeft)*math.Log(clusters/minChartClusters)/math.Log(maxChartClusters/minChartClusters)
+	return plotLeft + (plotRight-plotLeft)*logShare(clusters, minChartClusters, maxChartClusters)
 }
 
 func chartY(cores float64) float64 {
-	return plotBottom - (plotBottom-plotTop)*math.Log(cores/minChartCores)/math.Log(maxChartCores/minChartCores)
+	return plotBottom - (plotBottom-plotTop)*logShare(cores, minChartCores, maxChartCores)
 }
+
+// logShare returns the position of value on a logarithmic axis, from 0 to 1.
+func logShare(value, low, high float64) float64 { return math.Log(value/low) / math.Log(high/low) }
 
 func (c *chart) drawAxes() {
 	for _, cores := range []float64{0.01, 0.1, 1, 10, 100} {

@@ -28,7 +28,8 @@ type components struct {
 func (c components) total() float64 { return c.Clouddriver + c.Kubectl + c.Bridges + c.Database }
 
 func (c components) minus(o components) components {
-	return components{c.Clouddriver - o.Clouddriver, c.Kubectl - o.Kubectl, c.Bridges - o.Bridges, c.Database - o.Database}
+	return components{c.Clouddriver - o.Clouddriver, c.Kubectl - o.Kubectl, c.Bridges - o.Bridges,
+		c.Database - o.Database}
 }
 
 func (c components) times(factor float64) components {
@@ -54,7 +55,8 @@ func (r result) keepsUp() bool { return r.MaxLagSeconds <= maxLag.Seconds() }
 
 // resultsOf returns the sizes at which a provider keeps its cache, in ascending order.
 func resultsOf(provider string, results []result) []result {
-	return slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.Provider != provider || !r.keepsUp() })
+	isOther := func(r result) bool { return r.Provider != provider || !r.keepsUp() }
+	return slices.DeleteFunc(slices.Clone(results), isOther)
 }
 
 func formatTable(results []result) string {
