@@ -46,11 +46,14 @@
 //
 //	{"account": ["prod-eu"], "session": ["3f9a01c2b7de", "a41c77e0d913"]}
 //
-// An entry has keys and no values, so neither the order of entries nor a repeated entry matters.
+// An entry has keys and no values, so neither the order of entries nor a repeated entry matters. Entries are
+// deleted after ten minutes. The newest expired entry stays, because readers start from it after a period without
+// bridges.
 //
 // Each reader has its own cursor, and calls Store.ApplyChanges every one to three seconds. It gets either keys or
 // everything, and handles both with the same code. Readers share no query: an earlier result would delay a change, and
-// a stalled reader would block revocations. A reader decodes only the entries of its kind.
+// a stalled reader would block revocations. A reader decodes only the entries of its kind. Its cursor advances only if
+// it has applied the changes, so a failed poll loses none.
 //
 // The database assigns an ID before the commit, so entry 8 can appear before entry 7, or entry 7 may never appear. A
 // reader applies 8 immediately, but continues to read from 6 until 7 appears or 8 is a minute old. A shared counter

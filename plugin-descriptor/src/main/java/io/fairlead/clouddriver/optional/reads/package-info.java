@@ -33,6 +33,9 @@
  * NULL, so two index lookups find an application's clusters, whoever wrote them. {@code KeyIndex} keeps the indexed
  * keys for searches and {@code /applications}.
  *
+ * <p>Fiat's client scans a user's accounts for each returned item. {@code AccountGrants} indexes the explicit READ
+ * grants in that client's cache, and leaves every other decision to the client.
+ *
  * <p>The kept models take at most an eighth of the heap, up to 384 MiB.
  *
  * <h2>Stalled queries</h2>
