@@ -213,7 +213,7 @@ func TestBuiltInNames_EarlierAccountsKeepNames(t *testing.T) {
 	b = startWithBuiltIn(t, cfg, `{"name":"shop-1","provider":"kubernetes","access":{}}`, opsAccount("shops"))
 	awaitPluginAccounts(b, "shop-1", "shops")
 	expectAdminResponse(t, b, "Diagnose", "{}", http.StatusOK, "without approval: shop-1",
-		"groups that replace a built-in account: shops")
+		"groups that hide a built-in account: shops")
 
 	expectAdminResponse(t, b, "ReleaseAccount", `{"name":"shop-1"}`, http.StatusOK)
 	awaitPluginAccounts(b)

@@ -151,7 +151,7 @@ const (
 	NeverExpires Code = "NeverExpires"
 	// NameConflict means that the name is already in use.
 	NameConflict Code = "NameConflict"
-	// NotApproved means that an account needs approval to replace a built-in account, or to be synced.
+	// NotApproved means that an account needs approval to move from the built-in provider, or to be synced.
 	NotApproved Code = "NotApproved"
 	// ClusterMoved means that an account has moved to another cluster without approval.
 	ClusterMoved Code = "ClusterMoved"

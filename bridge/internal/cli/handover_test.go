@@ -141,7 +141,7 @@ func TestHandover_LaterDifferenceIsReportedAndBlocksRelease(t *testing.T) {
 	changed.DefaultNamespace = "fairlead"
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{
 		Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{changed}}}})
-	f.awaitOutput("doctor", "replacement prod: defaultNamespace:")
+	f.awaitOutput("doctor", "moved account prod: defaultNamespace:")
 	f.expectOutput(cmdutil.ExitFailed, "account release prod --yes", "--approve defaultNamespace")
 }
 
@@ -154,7 +154,7 @@ func TestHandover_DoctorComparesEarlierReplacement(t *testing.T) {
 	f.StartFakePlugin(map[string]any{"name": "prod", "namespaces": []any{"default"}})
 
 	for _, subject := range []string{"cluster", "defaultNamespace", "namespaces"} {
-		f.awaitOutput("doctor", "replacement prod: "+subject+":")
+		f.awaitOutput("doctor", "moved account prod: "+subject+":")
 	}
 	if !f.isServedByAgent() {
 		t.Error("the earlier replacement has stopped working")

@@ -72,7 +72,7 @@ func findDifferences(status *ReplacementsStatus) []Finding {
 	var findings []Finding
 	for _, d := range differences {
 		findings = append(findings, Finding{Level: Warning, Code: reasoncode.NotApproved,
-			Text: fmt.Sprintf("replacement %s: %s: %s", joinNames(names[d]), d.Subject, d.Message),
+			Text: fmt.Sprintf("moved account %s: %s: %s", joinNames(names[d]), d.Subject, d.Message),
 			Fix: fmt.Sprintf(`%s. If this is intended, run `+
 				`"fairlead account allow-replacement NAME --approve %s"`, d.Fix, d.Subject)})
 	}
@@ -80,8 +80,8 @@ func findDifferences(status *ReplacementsStatus) []Finding {
 }
 
 func classifyReplacement(r builtin.Replacement) Finding {
-	const fix = `if this is intended, delete the built-in account or run "fairlead account allow-replacement NAME", ` +
-		`and otherwise run "fairlead account release NAME --yes"`
+	const fix = `to keep the move, delete the built-in account or run "fairlead account allow-replacement NAME"; ` +
+		`to move the account back, run "fairlead account release NAME --yes"`
 	switch {
 	case r.IsAmbiguous:
 		return Finding{Level: Warning, Code: reasoncode.NameConflict,
@@ -89,16 +89,16 @@ func classifyReplacement(r builtin.Replacement) Finding {
 			Fix:  "rename one of the two, because Fiat cannot tell them apart"}
 	case r.IsGroup:
 		return Finding{Level: Warning, Code: reasoncode.NameConflict,
-			Text: "groups that replace a built-in account",
+			Text: "groups that hide a built-in account",
 			Fix:  "delete the built-in account, or create the group under another name and delete the old group"}
 	case r.IsUnused:
-		return Finding{Level: OK, Text: "built-in accounts that an agent is allowed to replace"}
+		return Finding{Level: OK, Text: "built-in accounts that are allowed to move to an agent"}
 	case r.IsWider && r.Reason != builtin.ReasonApproved:
 		return Finding{Level: Warning, Code: reasoncode.NotApproved,
-			Text: "accounts that replace a built-in account with wider permissions", Fix: fix}
+			Text: "accounts that moved to an agent with wider permissions", Fix: fix}
 	case r.Reason == builtin.ReasonFirst || r.Reason == builtin.ReasonUpgrade:
 		return Finding{Level: Warning, Code: reasoncode.NotApproved,
-			Text: "accounts that replace a built-in account without approval", Fix: fix}
+			Text: "accounts that moved to an agent without approval", Fix: fix}
 	}
-	return Finding{Level: OK, Text: "accounts that replace a built-in account on request"}
+	return Finding{Level: OK, Text: "accounts that moved to an agent on request"}
 }
