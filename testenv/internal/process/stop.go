@@ -17,6 +17,10 @@ const pollInterval = 20 * time.Millisecond
 // abortTimeout is how long a process may take to exit on its AbortSignal.
 const abortTimeout = 10 * time.Second
 
+// killTimeout is how long a process may take to exit on SIGKILL. Each of its threads must run once more, and the kernel
+// must free its memory. For a large JVM on a saturated machine, that takes longer than ten seconds.
+const killTimeout = 2 * time.Minute
+
 // Signal sends a signal to the process if it is alive, and reports whether the signal was sent.
 func (p *Process) Signal(signal syscall.Signal) bool {
 	// Open the handle (a pidfd) before checking the identity, so that the handle cannot refer to a process that reused
@@ -66,7 +70,7 @@ func (p *Process) Kill(ctx context.Context) error {
 	if !p.Signal(syscall.SIGKILL) {
 		return nil
 	}
-	waitCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	waitCtx, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()
 	if err := p.Wait(waitCtx); err != nil {
 		return fmt.Errorf("process %d (%s) does not end on SIGKILL", p.PID, p.Name)
