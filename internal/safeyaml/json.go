@@ -2,8 +2,7 @@ package safeyaml
 
 import (
 	"bytes"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 )
 
 // jsonOptions returns the options with which jsontext accepts the same input as encoding/json.

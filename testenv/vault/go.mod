@@ -1,6 +1,6 @@
 module github.com/fairlead/fairlead/testenv/vault
 
-go 1.26.0
+go 1.27.0
 
 replace github.com/hashicorp/vault/sdk => github.com/hashicorp/vault/sdk v0.9.2
 

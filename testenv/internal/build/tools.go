@@ -14,33 +14,28 @@ func devTool(pkg string) Program {
 }
 
 // Tools returns a directory that contains buf, its plugins and golangci-lint. The plugins are always built from source,
-// because generated code depends on their exact versions.
+// because generated code depends on their exact versions. So is the linter, which cannot check code for a newer Go than
+// the one that built it.
 func (c *Cache) Tools(ctx context.Context) (string, error) {
 	fromSource := []Program{
 		devTool("connectrpc.com/connect/cmd/protoc-gen-connect-go"),
 		devTool("google.golang.org/grpc/cmd/protoc-gen-go-grpc"),
 		devTool("google.golang.org/protobuf/cmd/protoc-gen-go"),
+		devTool("github.com/golangci/golangci-lint/v2/cmd/golangci-lint"),
+	}
+	bufDir, err := c.findPrebuilt(ctx,
+		prebuiltPackage{name: "buf", version: "1.66.0", versionLimit: "2.0.0", programs: []string{"buf"}})
+	if err != nil {
+		return "", err
 	}
 	var names, paths []string
-	for _, tool := range []struct {
-		source         Program
-		version, below string
-	}{
-		{devTool("github.com/bufbuild/buf/cmd/buf"), "1.66.0", "2.0.0"},
-		{devTool("github.com/golangci/golangci-lint/v2/cmd/golangci-lint"), "2.12.2", "3.0.0"},
-	} {
-		name := tool.source.Name
-		dir, err := c.findPrebuilt(ctx,
-			prebuiltPackage{name: name, version: tool.version, versionLimit: tool.below, programs: []string{name}})
-		switch {
-		case err != nil:
-			return "", err
-		case dir == "":
-			fromSource = append(fromSource, tool.source)
-		default:
-			names, paths = append(names, name), append(paths, filepath.Join(dir, name))
-		}
+	if bufDir == "" {
+		fromSource = append(fromSource, devTool("github.com/bufbuild/buf/cmd/buf"))
+	} else {
+		names = append(names, "buf")
+		paths = append(paths, filepath.Join(bufDir, "buf"))
 	}
+
 	built, err := c.Programs(ctx, fromSource...)
 	if err != nil {
 		return "", err

@@ -3,10 +3,9 @@ package kube
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"slices"
 	"sync"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // valueDecoder decodes JSON to the same values as a json.Decoder with UseNumber, but scans the input only once. A

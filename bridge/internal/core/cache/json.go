@@ -3,13 +3,12 @@ package cache
 import (
 	"bytes"
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/fairlead/fairlead/internal/jsonscan"
 	"github.com/fairlead/fairlead/internal/limits"
