@@ -29,6 +29,9 @@ type Cache struct {
 	Scope Scope
 	// OnProgress, if set, receives progress messages for slow steps.
 	OnProgress func(text string)
+
+	// goEnv has the environment variables that the sources of an earlier release need.
+	goEnv []string
 }
 
 // Open finds the repository and the cache.

@@ -186,7 +186,7 @@ func (c *Cache) compile(ctx context.Context, module, outDir, names string, flags
 	env, parallel := BulkCompiler()
 	build := append([]string{"build", "-v", parallel, "-ldflags=-s -w", "-o", outDir + "/"},
 		append(flags, packages...)...)
-	_, err = runWithStderr(ctx, module, append(Flags(), env...), writer, "go", build...)
+	_, err = runWithStderr(ctx, module, slices.Concat(Flags(), c.goEnv, env), writer, "go", build...)
 	err = errors.Join(explainBuildError(err), writer.Close())
 	<-counted
 	return err
@@ -198,7 +198,7 @@ func (c *Cache) countStalePackages(ctx context.Context, module string, packages 
 	list := append([]string{"list", "-deps", "-f",
 		"{{if and .Stale (ne .Name \"main\")}}{{.ImportPath}}{{end}}"}, packages...)
 	// This command also downloads the modules, and by default only one for each core at a time.
-	env := append(Flags(), "GOMAXPROCS=16")
+	env := slices.Concat(Flags(), c.goEnv, []string{"GOMAXPROCS=16"})
 	out, err := runWithIdleTimeout(ctx, moduleIdleTimeout, module, env, "go", list...)
 	return len(strings.Fields(out)), explainBuildError(err)
 }

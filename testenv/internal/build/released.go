@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
 
@@ -41,5 +42,23 @@ func (c *Cache) Released(ctx context.Context, commit string) (*Cache, error) {
 		}
 		return nil
 	})
-	return &Cache{Root: sources, Dir: c.Dir, OnProgress: c.OnProgress}, err
+	if err != nil {
+		return nil, err
+	}
+
+	goEnv, err := releaseGoEnv(sources)
+	return &Cache{Root: sources, Dir: c.Dir, OnProgress: c.OnProgress, goEnv: goEnv}, err
+}
+
+// releaseGoEnv returns the environment variables with which the installed Go builds a release. Releases for Go 1.26 use
+// the upstream module of encoding/json/v2, in a version that does not compile beside the standard package.
+func releaseGoEnv(sources string) ([]string, error) {
+	module, err := os.ReadFile(filepath.Join(sources, "go.mod"))
+	if err != nil {
+		return nil, err
+	}
+	if strings.Contains(string(module), "\ngo 1.26") {
+		return []string{"GOEXPERIMENT=nojsonv2"}, nil
+	}
+	return nil, nil
 }
