@@ -1,6 +1,7 @@
 package testenv
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,25 +13,37 @@ import (
 )
 
 func TestPreflight_ListsEverythingThatIsMissing(t *testing.T) {
-	const jdk = "A JDK, version 17 or later"
-	all := []string{"go", "mariadbd", "mariadb-install-db", "mvn", "javac"}
+	const (
+		jdk      = "JDK 25 or later"
+		maven    = "Maven 3.10 or later"
+		node     = "Node.js 26 or later"
+		optional = ", optional for the demo"
+	)
+	currentVersions := map[string]string{"javac": "javac 25", "mvn": "Apache Maven 3.10.0", "node": "v26.0.0"}
+	all := []string{"go", "mariadbd", "mariadb-install-db", "mvn", "javac", "node", "npm"}
 	for name, test := range map[string]struct {
-		target, javaVersion string
-		programs, want      []string
+		target         string
+		programs, want []string
+		// versions overrides what currentVersions has as the output of a program.
+		versions map[string]string
 	}{
-		"only Go":           {target: "test", programs: []string{"go"}, want: []string{"MariaDB", jdk, "Maven"}},
+		"only Go":           {target: "test", programs: []string{"go"}, want: []string{"MariaDB", jdk, maven}},
 		"demo without Java": {target: "demo", programs: []string{"go", "mariadbd", "mariadb-install-db"}},
 		"demo without MariaDB": {target: "demo", programs: []string{"go"},
-			want: []string{"MariaDB", jdk + " (optional, for the plugin)", "Maven (optional, for the plugin)"}},
-		"old JDK": {target: "test", javaVersion: "11.0.30", programs: all, want: []string{jdk}},
-		"new JDK": {target: "test", javaVersion: "25", programs: all},
-		"ci": {target: "ci", javaVersion: "17.0.15", programs: all,
-			want: []string{"Node.js", "PostgreSQL", "PgBouncer", "A C compiler"}},
+			want: []string{"MariaDB", jdk + optional, maven + optional}},
+		"old tools": {target: "check", programs: all,
+			versions: map[string]string{"javac": "javac 17.0.15", "mvn": "Apache Maven 3.9.16", "node": "v24.16.0"},
+			want:     []string{jdk + ", found 17.0.15", maven + ", found 3.9.16", node + ", found 24.16.0"}},
+		"current tools": {target: "check", programs: all},
+		"newer tools": {target: "check", programs: all,
+			versions: map[string]string{"javac": "javac 28-ea", "mvn": "Apache Maven 4.0.0", "node": "v27.1.0"}},
+		"ci": {target: "ci", programs: []string{"go", "mariadbd", "mariadb-install-db", "mvn", "javac"},
+			want: []string{node, "PostgreSQL", "PgBouncer", "A C compiler"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bin := t.TempDir()
 			for _, program := range test.programs {
-				fake := "#!/bin/sh\necho javac " + test.javaVersion + "\n"
+				fake := "#!/bin/sh\necho " + cmp.Or(test.versions[program], currentVersions[program]) + "\n"
 				must.NoError(t, os.WriteFile(filepath.Join(bin, program), []byte(fake), 0o755))
 			}
 			command := exec.CommandContext(t.Context(), "bash", "preflight", test.target)
@@ -38,7 +51,8 @@ func TestPreflight_ListsEverythingThatIsMissing(t *testing.T) {
 			output, err := command.CombinedOutput()
 
 			var got []string
-			for _, match := range regexp.MustCompile(`(?m)^  - (.*)$`).FindAllStringSubmatch(string(output), -1) {
+			itemPattern := regexp.MustCompile(`(?m)^  - (.*?)( \(https:.*\))?$`)
+			for _, match := range itemPattern.FindAllStringSubmatch(string(output), -1) {
 				got = append(got, match[1])
 			}
 			if !slices.Equal(got, test.want) {

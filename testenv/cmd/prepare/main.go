@@ -7,7 +7,7 @@
 //	prepare demo         prepares the demo and copies its programs to bin/
 //	prepare path tools   prints the directory of the pinned development tools, built if necessary
 //	prepare path plugin  prints the path of the plugin jar, built if necessary
-//	prepare path java    prints the home of the JDK that builds the plugin, installed if necessary
+//	prepare path java    prints the home of the JDK that builds the plugin
 //	prepare path docker  prints the directory of Debian's Docker packages, unpacked if necessary
 //	prepare path nodejs  prints the directory of node; node-modules prints that of the Deck plugin's npm packages
 //	prepare path TOOL    prints the path of actionlint, cosign, govulncheck or helm, installed if necessary

@@ -6,9 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
+	"slices"
 	"strings"
+	"time"
 )
+
+// probeTimeout is how long a tool may take to print its version.
+const probeTimeout = time.Minute
 
 // Tool is a program that is already installed or that Debian packages provide.
 type Tool struct {
@@ -18,8 +22,8 @@ type Tool struct {
 	Find func() (string, error)
 	// Packages are the Debian packages that provide the tool.
 	Packages []string
-	// Formula is the Homebrew formula of a tool that the release build needs.
-	Formula string
+	// Advice explains how to install a tool that has no Packages, because Debian's version is too old.
+	Advice string
 }
 
 // MissingError describes a missing dependency and how to install it.
@@ -35,11 +39,11 @@ func (e *MissingError) Error() string { return e.Text + ": " + e.Cause.Error() }
 func (e *MissingError) Unwrap() error { return e.Cause }
 
 func (t Tool) missingError(cause error) *MissingError {
-	install := "on Debian or Ubuntu: apt-get install " + strings.Join(t.Packages, " ")
-	if runtime.GOOS == "darwin" && t.Formula != "" {
-		install = "brew install " + t.Formula
+	advice := t.Advice
+	if len(t.Packages) > 0 {
+		advice = "on Debian or Ubuntu: apt-get install " + strings.Join(t.Packages, " ")
 	}
-	return &MissingError{Part: t.Part, Cause: cause, Text: fmt.Sprintf("%s is missing (%s)", t.Name, install)}
+	return &MissingError{Part: t.Part, Cause: cause, Text: fmt.Sprintf("%s is missing (%s)", t.Name, advice)}
 }
 
 // lookPath finds a program in PATH or in Debian's system directories.
@@ -54,6 +58,25 @@ func lookPath(name string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("no %s in PATH", name)
+}
+
+// checkVersion returns an error unless "program --version" prints minVersion or a later version.
+func checkVersion(program string, environment []string, minVersion version) error {
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	defer cancel()
+	output, err := Run(ctx, "/", environment, program, "--version")
+	if err != nil {
+		return fmt.Errorf("%s does not start: %w", program, err)
+	}
+
+	found := versionNumber.FindString(output)
+	if found == "" {
+		return fmt.Errorf("%s does not report its version", program)
+	}
+	if slices.Compare(versionNumbers(version(found)), versionNumbers(minVersion)) < 0 {
+		return fmt.Errorf("%s is version %s", program, found)
+	}
+	return nil
 }
 
 // MariaDB returns the MariaDB server. The core packages are sufficient and, unlike mariadb-server, start no service.
@@ -137,16 +160,8 @@ func CCompiler() Tool {
 	}
 }
 
-// Maven returns Maven, which resolves class paths and builds the plugin.
-func Maven() Tool {
-	return Tool{
-		Part: "maven", Name: "Maven", Packages: []string{"maven", jdkPackage()}, Formula: "maven",
-		Find: func() (string, error) { return lookPath("mvn") },
-	}
-}
-
-// Tool returns the path of a tool. When run as root on Debian, it installs a missing tool unless FAIRLEAD_INSTALL=no
-// or the scope is limited.
+// Tool returns the path of a tool. When run as root on Debian, it installs the packages of a missing tool unless
+// FAIRLEAD_INSTALL=no or the scope is limited.
 func (c *Cache) Tool(ctx context.Context, tool Tool) (string, error) {
 	path, err := tool.Find()
 	if err == nil {
@@ -154,7 +169,7 @@ func (c *Cache) Tool(ctx context.Context, tool Tool) (string, error) {
 	}
 	notFound := err
 	apt, aptErr := exec.LookPath("apt-get")
-	canInstall := aptErr == nil && os.Getuid() == 0
+	canInstall := len(tool.Packages) > 0 && aptErr == nil && os.Getuid() == 0
 	mayInstall := c.Scope == FullScope && os.Getenv("FAIRLEAD_INSTALL") != "no"
 	if !canInstall || !mayInstall {
 		return "", tool.missingError(notFound)

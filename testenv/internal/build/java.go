@@ -11,45 +11,25 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
-const (
-	// javaProbeTimeout is how long a JVM may take to print its version.
-	javaProbeTimeout = time.Minute
-	// minJDKVersion is the oldest JDK that reads the class files of the plugin's dependencies.
-	minJDKVersion = 17
-	jdk17Package  = "openjdk-17-jdk-headless"
-)
+// minJDKVersion is the oldest JDK that builds the plugin. It must agree with pom.xml and testenv/preflight.
+const minJDKVersion = 25
 
 var (
 	javaHomePattern = regexp.MustCompile(`(?m)^\s*java\.home = (.+)$`)
 	// javaVersionPattern matches the major version in "1.8.0_402", "17.0.9" and "26-ea".
 	javaVersionPattern = regexp.MustCompile(`version "(?:1\.)?(\d+)`)
-	// oldDefaultJDKPattern matches /etc/os-release of the distributions whose default JDK is 11, and their derivatives.
-	oldDefaultJDKPattern = regexp.MustCompile(`_CODENAME="?(bullseye|focal|jammy)\b`)
 )
 
-// Java returns a JDK of version 17 or later: the first in JAVA_HOME, PATH and the system's JDK directories. The tool's
-// path is bin/java in the JDK's home. To run a Spinnaker service, use JavaFor.
+// Java returns a JDK of minJDKVersion or later: the first in JAVA_HOME, PATH and the system's JDK directories. The
+// tool's path is bin/java in the JDK's home. To run a Spinnaker service, use JavaFor.
 func Java() Tool {
 	return Tool{
-		Part: "java", Name: "JDK 17 or later", Packages: []string{jdkPackage()}, Formula: "openjdk",
-		Find: func() (string, error) { return findJava(javaCandidates(), jvm.checkJDK) },
+		Part: "java", Name: fmt.Sprintf("JDK %d or later", minJDKVersion),
+		Advice: "install it from https://adoptium.net, and set JAVA_HOME",
+		Find:   func() (string, error) { return findJava(javaCandidates(), jvm.checkJDK) },
 	}
-}
-
-// jdkPackage returns the Debian package that provides Java on this machine.
-func jdkPackage() string {
-	osRelease, _ := os.ReadFile("/etc/os-release")
-	return jdkPackageFor(string(osRelease))
-}
-
-func jdkPackageFor(osRelease string) string {
-	if oldDefaultJDKPattern.MatchString(osRelease) {
-		return jdk17Package
-	}
-	return "default-jdk-headless"
 }
 
 // jvm is an installed JDK or JRE.
@@ -113,11 +93,11 @@ func findJava(candidates []string, check func(jvm) error) (string, error) {
 // probeJava returns the JVM that a program starts. The program's path does not reveal the home, because it can be a
 // launcher. Apple's /usr/bin/java hangs if JAVA_HOME is /usr.
 func probeJava(program string) (jvm, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), javaProbeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
 	command := exec.CommandContext(ctx, program, "-XshowSettings:properties", "-version")
 	command.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "JAVA_HOME=") })
-	command.WaitDelay = javaProbeTimeout
+	command.WaitDelay = probeTimeout
 	output, err := command.CombinedOutput()
 	if errors.Is(err, os.ErrNotExist) {
 		return jvm{}, fmt.Errorf("%s does not exist", program)

@@ -23,8 +23,8 @@ func writeFakeJDK(t *testing.T, version string) (home string) {
 }
 
 func TestJava_PrefersAnyRecentJDKInJavaHome(t *testing.T) {
-	t.Setenv("PATH", filepath.Join(writeFakeJDK(t, "17.0.9"), "bin"))
-	for _, version := range []string{"17.0.9", "21", "25.0.3", "28-ea"} {
+	t.Setenv("PATH", filepath.Join(writeFakeJDK(t, "25.0.1"), "bin"))
+	for _, version := range []string{"25", "25.0.3", "28-ea"} {
 		home := writeFakeJDK(t, version)
 		t.Setenv("JAVA_HOME", home)
 		if got, err := Java().Find(); got != javaProgram(home) {
@@ -34,12 +34,12 @@ func TestJava_PrefersAnyRecentJDKInJavaHome(t *testing.T) {
 }
 
 func TestJavaHome_ExplainsUnusableJavaHome(t *testing.T) {
-	usable := writeFakeJDK(t, "21.0.1")
+	usable := writeFakeJDK(t, "25.0.1")
 	t.Setenv("PATH", filepath.Join(usable, "bin"))
 	for reason, home := range map[string]string{
 		"is Java 8":      writeFakeJDK(t, "1.8.0_402"),
-		"is Java 11":     writeFakeJDK(t, "11.0.30"),
-		"is a JRE":       writeFakeJRE(t, "17.0.9"),
+		"is Java 24":     writeFakeJDK(t, "24.0.2"),
+		"is a JRE":       writeFakeJRE(t, "25.0.3"),
 		"does not exist": t.TempDir(),
 	} {
 		t.Setenv("JAVA_HOME", home)
@@ -49,20 +49,6 @@ func TestJavaHome_ExplainsUnusableJavaHome(t *testing.T) {
 		must.NoError(t, err)
 		if got != usable || !strings.Contains(reported, reason) {
 			t.Errorf("got %s and %q, want %s and %q", got, reported, usable, reason)
-		}
-	}
-}
-
-func TestJDKPackage_IsDefaultUnlessTooOld(t *testing.T) {
-	for osRelease, want := range map[string]string{
-		"VERSION_CODENAME=bookworm": "default-jdk-headless",
-		"VERSION_CODENAME=trixie":   "default-jdk-headless",
-		"VERSION_CODENAME=noble":    "default-jdk-headless",
-		"VERSION_CODENAME=jammy":    jdk17Package,
-		"UBUNTU_CODENAME=jammy":     jdk17Package,
-	} {
-		if got := jdkPackageFor(osRelease); got != want {
-			t.Errorf("%s: got %s, want %s", osRelease, got, want)
 		}
 	}
 }

@@ -19,11 +19,11 @@ func writeFakeProgram(t *testing.T, path, script string) {
 
 // Apple's /usr/bin/java and the shims of version managers are not links into a JDK.
 func TestJavaHomeEnv_ResolvesLauncher(t *testing.T) {
-	usr, home := t.TempDir(), filepath.Join(t.TempDir(), "Temurin 17", "Contents", "Home")
+	usr, home := t.TempDir(), filepath.Join(t.TempDir(), "Temurin 25", "Contents", "Home")
 	writeFakeProgram(t, filepath.Join(usr, "bin", "java"), `exec "`+home+`/bin/java" "$@"`)
 	writeFakeProgram(t, filepath.Join(home, "bin", "java"), `
 [ "$1" = -XshowSettings:properties ] && echo "    java.home = `+home+`" >&2
-echo 'openjdk version "17.0.9"' >&2`)
+echo 'openjdk version "25.0.3"' >&2`)
 	writeFakeProgram(t, filepath.Join(home, "bin", "javac"), "")
 	t.Setenv("JAVA_HOME", usr)
 	env, err := (&Cache{Dir: t.TempDir()}).javaHomeEnv(t.Context())

@@ -6,19 +6,39 @@ import (
 	"path/filepath"
 )
 
-// NodeJS returns the directory that contains node and npm. It uses PATH, then conda-forge, and then Debian's package.
+// minNodeJSVersion is the oldest accepted Node.js. It must agree with package.json and testenv/preflight.
+const minNodeJSVersion = "26"
+
+// NodeJS returns the directory that contains node and npm. It uses PATH, and then conda-forge.
 func (c *Cache) NodeJS(ctx context.Context) (string, error) {
-	find := func() (string, error) { return lookPath("npm") }
-	if path, err := find(); err == nil {
-		return filepath.Dir(path), nil
+	dir, notFound := findNodeJS()
+	if notFound == nil {
+		return dir, nil
 	}
 	dir, err := c.findPrebuilt(ctx,
-		prebuiltPackage{name: "nodejs", version: "24.16.0", versionLimit: "25.0.0", programs: []string{"node", "npm"}})
+		prebuiltPackage{name: "nodejs", version: "26.10.0", versionLimit: "27.0.0", programs: []string{"node", "npm"}})
 	if err != nil || dir != "" {
 		return dir, err
 	}
-	path, err := c.Tool(ctx, Tool{Part: "npm", Name: "Node.js", Packages: []string{"npm"}, Find: find})
-	return filepath.Dir(path), err
+
+	tool := Tool{
+		Part: "npm", Name: "Node.js " + minNodeJSVersion + " or later",
+		Advice: "install it from https://nodejs.org, or put micromamba on PATH",
+	}
+	return "", tool.missingError(notFound)
+}
+
+// findNodeJS returns the directory of the npm in PATH, if the node next to it is recent enough.
+func findNodeJS() (string, error) {
+	npm, err := lookPath("npm")
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Dir(npm)
+	if err := checkVersion(filepath.Join(dir, "node"), nil, minNodeJSVersion); err != nil {
+		return "", err
+	}
+	return dir, nil
 }
 
 func (c *Cache) runNPM(ctx context.Context, dir string, arguments ...string) error {
