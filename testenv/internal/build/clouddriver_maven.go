@@ -211,7 +211,8 @@ func (c *Cache) runMaven(ctx context.Context, project string, goals ...string) e
 		return nil
 	}
 	c.reportProgress("downloading dependencies with Maven")
-	arguments = append(arguments, "-Daether.connector.connectTimeout=10000", "-Daether.connector.requestTimeout=60000")
+	arguments = append(arguments, "-Daether.transport.http.connectTimeout=10000",
+		"-Daether.transport.http.requestTimeout=60000")
 	_, err = Run(timeoutCtx, project, env, maven, arguments...)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return fmt.Errorf("the Maven build timed out after %v; check the network and \"mvn --version\"", mavenTimeout)
