@@ -26,11 +26,13 @@
     <!-- Jackson 3 needs Java 17. -->
     <jackson.version>2.23.1</jackson.version>
     <jackson-annotations.version>2.23</jackson-annotations.version>
-    <pmd.version>7.29.0</pmd.version>
+    <pmd.version>7.30.0</pmd.version>
   </properties>
 
   <dependencyManagement>
     <dependencies>
+      <!-- This import comes first, so that it overrides the JUnit of kork-bom. -->
+      <dependency><groupId>org.junit</groupId><artifactId>junit-bom</artifactId><version>6.1.3</version><type>pom</type><scope>import</scope></dependency>
       <!-- Newer versions of these two artifacts are missing from Maven Central. -->
       <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-credentials</artifactId><version>${kork-credentials.version}</version></dependency>
       <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-credentials-api</artifactId><version>${kork-credentials.version}</version></dependency>
@@ -53,7 +55,7 @@
       <groupId>org.springframework.boot</groupId><artifactId>spring-boot-health</artifactId><version>4.2.1</version><scope>test</scope>
       <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
     </dependency>
-    <dependency><groupId>com.h2database</groupId><artifactId>h2</artifactId><version>2.5.252</version><scope>test</scope></dependency>
+    <dependency><groupId>com.h2database</groupId><artifactId>h2</artifactId><version>2.6.260</version><scope>test</scope></dependency>
     <dependency><groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><scope>test</scope></dependency>
     <dependency><groupId>org.ow2.asm</groupId><artifactId>asm-analysis</artifactId><version>9.11.1</version><scope>test</scope></dependency>
     <dependency><groupId>org.ow2.asm</groupId><artifactId>asm-commons</artifactId><version>9.11.1</version><scope>test</scope></dependency>
@@ -63,13 +65,23 @@
   <build>
     <finalName>fairlead-clouddriver-plugin</finalName>
     <plugins>
-      <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
       <plugin>
-        <artifactId>maven-compiler-plugin</artifactId><version>3.13.0</version>
+        <artifactId>maven-enforcer-plugin</artifactId><version>3.8.0</version>
+        <configuration>
+          <rules>
+            <requireJavaVersion><version>[25,)</version></requireJavaVersion>
+            <requireMavenVersion><version>[3.10,)</version></requireMavenVersion>
+          </rules>
+        </configuration>
+        <executions><execution><goals><goal>enforce</goal></goals></execution></executions>
+      </plugin>
+      <plugin><artifactId>maven-resources-plugin</artifactId><version>3.5.0</version></plugin>
+      <plugin>
+        <artifactId>maven-compiler-plugin</artifactId><version>3.16.0</version>
         <configuration><compilerArgs><arg>-Xlint:all,-serial,-processing,-classfile</arg></compilerArgs></configuration>
       </plugin>
       <plugin>
-        <artifactId>maven-surefire-plugin</artifactId><version>3.2.5</version>
+        <artifactId>maven-surefire-plugin</artifactId><version>3.7.0</version>
         <configuration>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <!-- The tests are too short to gain from the optimizing compiler. -->
@@ -82,7 +94,7 @@
       </plugin>
       <plugin>
         <!-- Bound to verify, so that package neither runs nor downloads the linter. -->
-        <artifactId>maven-pmd-plugin</artifactId><version>3.28.0</version>
+        <artifactId>maven-pmd-plugin</artifactId><version>3.29.0</version>
         <configuration>
           <rulesets><ruleset>${project.basedir}/pmd.xml</ruleset></rulesets>
           <includeTests>true</includeTests>
@@ -93,11 +105,14 @@
         <dependencies>
           <dependency><groupId>net.sourceforge.pmd</groupId><artifactId>pmd-core</artifactId><version>${pmd.version}</version></dependency>
           <dependency><groupId>net.sourceforge.pmd</groupId><artifactId>pmd-java</artifactId><version>${pmd.version}</version></dependency>
+          <!-- The plugin also loads these modules, which must not be newer than pmd-core. -->
+          <dependency><groupId>net.sourceforge.pmd</groupId><artifactId>pmd-javascript</artifactId><version>${pmd.version}</version></dependency>
+          <dependency><groupId>net.sourceforge.pmd</groupId><artifactId>pmd-jsp</artifactId><version>7.29.0</version></dependency>
         </dependencies>
         <executions><execution><phase>verify</phase><goals><goal>check</goal></goals></execution></executions>
       </plugin>
       <plugin>
-        <artifactId>maven-jar-plugin</artifactId><version>3.4.1</version>
+        <artifactId>maven-jar-plugin</artifactId><version>3.5.1</version>
         <configuration>
           <archive>
             <addMavenDescriptor>false</addMavenDescriptor>

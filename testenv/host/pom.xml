@@ -43,14 +43,14 @@
   <build>
     <finalName>fairlead-plugin-host</finalName>
     <plugins>
-      <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
+      <plugin><artifactId>maven-resources-plugin</artifactId><version>3.5.0</version></plugin>
       <plugin>
-        <artifactId>maven-compiler-plugin</artifactId><version>3.13.0</version>
+        <artifactId>maven-compiler-plugin</artifactId><version>3.16.0</version>
         <configuration><proc>none</proc><compilerArgs><arg>-Xlint:all,-serial,-processing,-classfile</arg></compilerArgs></configuration>
       </plugin>
       <plugin>
         <!-- testenv reads the class path from the manifest, which saves downloading Maven's dependency plugin. -->
-        <artifactId>maven-jar-plugin</artifactId><version>3.4.1</version>
+        <artifactId>maven-jar-plugin</artifactId><version>3.5.1</version>
         <configuration>
           <archive>
             <manifest><addClasspath>true</addClasspath><classpathLayoutType>repository</classpathLayoutType></manifest>
