@@ -26,7 +26,7 @@ window.act = async (change) => {
 };
 
 window.advance = async (seconds) => {
-  for (const end = now + 1000 * seconds; now < end; ) {
+  for (const end = now + 1000 * seconds; now < end;) {
     now += 1000;
     const due = [...timers].filter((timer) => timer.due <= now);
     for (const timer of due) {
