@@ -8,7 +8,7 @@ import (
 
 // axePackage is the npm package with the accessibility rules for console pages. It has a different license, so it is
 // downloaded and never committed.
-const axePackage = "axe-core@4.10.3"
+const axePackage = "axe-core@4.14.2"
 
 // Axe returns the path of the axe-core script.
 func (c *Cache) Axe(ctx context.Context) (string, error) {
