@@ -15,7 +15,7 @@ updates:
     directory: /plugin-descriptor
     schedule: {interval: monthly}
   - package-ecosystem: github-actions
-    directories: [/, /.github/actions/setup]
+    directories: [/, /.github/actions/java, /.github/actions/setup]
     schedule: {interval: weekly}
     groups:
       actions:

@@ -11,7 +11,7 @@ jobs:
   test-all:
     runs-on: ubuntu-latest
     # The step "containers" starts a Docker daemon in private namespaces.
-    container: {image: "golang:1.26-bookworm", options: --init --privileged}
+    container: {image: "golang:1.27-bookworm", options: --init --privileged}
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -26,7 +26,7 @@ jobs:
   # Each run has new seeds. A failure prints its history and the command that repeats it.
   robustness:
     runs-on: ubuntu-latest
-    container: {image: "golang:1.26-bookworm", options: --init}
+    container: {image: "golang:1.27-bookworm", options: --init}
     timeout-minutes: 180
     strategy:
       fail-fast: false
@@ -44,7 +44,7 @@ jobs:
   # This job runs Spinnaker's official images. For more memory or disk, name a larger runner in the variable.
   quickstart:
     runs-on: ${{ vars.QUICKSTART_RUNNER || 'ubuntu-latest' }}
-    container: {image: "golang:1.26-bookworm", options: --init}
+    container: {image: "golang:1.27-bookworm", options: --init}
     timeout-minutes: 180
     env:
       FAIRLEAD_SPINNAKER_CLONE: /opt/spinnaker-clone
@@ -65,7 +65,7 @@ jobs:
           FAIRLEAD_TEST_REQUIRE: node spinnaker-kustomize
   govulncheck:
     runs-on: ubuntu-latest
-    container: {image: "golang:1.26-bookworm", options: --init}
+    container: {image: "golang:1.27-bookworm", options: --init}
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -12,8 +12,8 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-latest
-    # As root on Debian, the make targets install their own dependencies.
-    container: {image: "golang:1.26-bookworm", options: --init}
+    # As root on Debian, the make targets install the packages that they need.
+    container: {image: "golang:1.27-bookworm", options: --init}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -44,7 +44,7 @@ jobs:
             tag: spinnaker-1.28.10
             only: hooks endtoend pipelines migrate
     runs-on: ubuntu-latest
-    container: {image: "golang:1.26-bookworm", options: --init}
+    container: {image: "golang:1.27-bookworm", options: --init}
     timeout-minutes: 120
     env:
       FAIRLEAD_TEST_CLOUDDRIVERS: ${{ matrix.release }}
