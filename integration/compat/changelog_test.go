@@ -25,6 +25,7 @@ var stepTests = []stepTest{
 		"TestUndo_SucceedsWithoutChangeOnlyAfterOwnFailure"},
 	{"remove the sidecar's probes", "../install/nodesidecar_test.go", "TestQuickstart_FailedSidecarKeepsPodReady"},
 	{"kubectl rollout status", "../install/nodesidecar_test.go", "TestQuickstart_FailedSidecarKeepsPodReady"},
+	{"builds Fairlead", "../../testenv/preflight_test.go", "TestPreflight_ListsEverythingThatIsMissing"},
 	{"dynamicAccountsOnly", "steps_060_test.go", "removeIgnoredSettings"},
 	{"manager roles created", "steps_060_test.go", "replaceManagersToken"},
 	{"AGENT_CONTEXT", "steps_060_test.go", "selectAgentContext"},
