@@ -90,13 +90,20 @@ func (c *chart) drawSeries(label, color string, results []result) {
 	}
 	for _, clusters := range []float64{200, 1500} {
 		cores := estimateCores(results, clusters)
-		text := fmt.Sprintf("%.2g cores", cores)
+		text := formatCores(cores)
 		if clusters > last {
 			text = "about " + text
 		}
 		c.addf(`<text x="%.1f" y="%.1f" text-anchor="end" fill="%s" font-weight="bold">%s</text>`, chartX(clusters)-4,
 			chartY(cores)-10, color, text)
 	}
+}
+
+// formatCores rounds to two significant digits, without an exponent.
+func formatCores(cores float64) string {
+	decimals := 1 - int(math.Floor(math.Log10(cores)))
+	scale := math.Pow10(decimals)
+	return fmt.Sprintf("%.*f cores", max(decimals, 0), math.Round(cores*scale)/scale)
 }
 
 // estimateCores interpolates between two sizes. Above the largest size, it assumes the same cost for each cluster.
