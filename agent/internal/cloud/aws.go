@@ -56,6 +56,24 @@ const (
 	fallbackRegion = "us-east-1"
 )
 
+// retrieve returns credentials whose expiry is credentialsExpiryWindow before the real one.
+func (p *awsProvider) retrieve(ctx context.Context) (aws.Credentials, error) {
+	keys, err := p.Retrieve(ctx)
+	if keys.CanExpire {
+		keys.Expires = keys.Expires.Add(-credentialsExpiryWindow)
+	}
+	return keys, err
+}
+
+// canReuse reports whether the credentials of a cached provider are current. After a failed renewal, the SDK returns
+// the old credentials without an error, even if they have expired.
+func (p *awsProvider) canReuse(keys aws.Credentials) bool {
+	if keys.CanExpire {
+		return !keys.Expired()
+	}
+	return time.Since(p.createdAt) < staticCredentialsTTL
+}
+
 // awsCredentials returns an identity's credentials and STS endpoint. The exec plugins that the agent replaces reread
 // their credential files on every run. To pick up changed files in the same way, awsCredentials caches static
 // credentials only briefly and recreates a provider that fails.
@@ -66,8 +84,8 @@ func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentia
 		"AWS_DEFAULT_REGION"))
 	id := newAWSIdentity(identity)
 	if cached := c.cachedProvider(id); cached != nil {
-		keys, err := cached.Retrieve(ctx)
-		if err == nil && (keys.CanExpire || time.Since(cached.createdAt) < staticCredentialsTTL) {
+		keys, err := cached.retrieve(ctx)
+		if err == nil && cached.canReuse(keys) {
 			return keys, cached.stsEndpoint, nil
 		}
 	}
@@ -75,7 +93,7 @@ func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentia
 	if err != nil {
 		return aws.Credentials{}, stsEndpoint{}, fmt.Errorf("AWS: %w", err)
 	}
-	keys, err := provider.Retrieve(ctx)
+	keys, err := provider.retrieve(ctx)
 	if err != nil {
 		return aws.Credentials{}, stsEndpoint{}, fmt.Errorf("AWS: cannot get credentials: %w", err)
 	}
@@ -143,11 +161,9 @@ func (c *Cloud) newAWSProvider(ctx context.Context, identity AWS) (*awsProvider,
 			o.ExternalID = &identity.ExternalID
 		}
 	})
-	provider.CredentialsProvider = aws.NewCredentialsCache(role, withExpiryWindow)
+	provider.CredentialsProvider = aws.NewCredentialsCache(role)
 	return provider, nil
 }
-
-func withExpiryWindow(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = credentialsExpiryWindow }
 
 func instanceRegion(ctx context.Context, awsConfig aws.Config) string {
 	ctx, cancel := context.WithTimeout(ctx, imdsTimeout)
@@ -163,10 +179,7 @@ func instanceRegion(ctx context.Context, awsConfig aws.Config) string {
 // credentials of the agent process.
 func (c *Cloud) loadAWSConfig(ctx context.Context, identity AWS) (aws.Config, error) {
 	e := identity.Environment
-	options := []func(*config.LoadOptions) error{
-		config.WithCredentialsCacheOptions(withExpiryWindow),
-		config.WithRegion(identity.Region),
-	}
+	options := []func(*config.LoadOptions) error{config.WithRegion(identity.Region)}
 	envOptions, err := c.awsLoadOptions(e)
 	if err != nil {
 		return aws.Config{}, err
@@ -194,8 +207,7 @@ func (c *Cloud) loadAWSConfig(ctx context.Context, identity AWS) (aws.Config, er
 			sts.NewFromConfig(awsConfig), role,
 			stscreds.IdentityTokenFile(tokenFile), func(o *stscreds.WebIdentityRoleOptions) {
 				o.RoleSessionName = session
-			}),
-			withExpiryWindow)
+			}))
 		return awsConfig, nil
 	case e.Has("AWS_PROFILE", "AWS_DEFAULT_PROFILE"):
 		options = append(options, config.WithSharedConfigProfile(c.LookupVariable(e, "AWS_PROFILE",

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -161,6 +162,32 @@ func TestEKSTokens_SignsForCluster(t *testing.T) {
 	if token, err := c.EKSTokenFunc(EKS{Cluster: "other"})(t.Context()); err != nil ||
 		verifyEKSToken(t, token.Value, "other", "us-west-2") != accessKeyID {
 		t.Error(err)
+	}
+}
+
+// After a failed refresh, the SDK keeps returning the old credentials, even if they have expired.
+func TestEKSTokens_ReportsFailedRenewal(t *testing.T) {
+	var isDown atomic.Bool
+	sts := startServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		if isDown.Load() {
+			http.Error(w, "<ErrorResponse><Error><Code>Unavailable</Code></Error></ErrorResponse>", http.StatusNotFound)
+			return
+		}
+		_, _ = fmt.Fprintf(w, `<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>%s</AccessKeyId>`+
+			`<SecretAccessKey>%s</SecretAccessKey><SessionToken>%s</SessionToken><Expiration>%s</Expiration>`+
+			`</Credentials></AssumeRoleResult></AssumeRoleResponse>`, roleAccessKeyID, roleSecretAccessKey, sessionToken,
+			time.Now().Add(credentialsExpiryWindow/2).UTC().Format(time.RFC3339))
+	})
+	c := newTestCloud(t, map[string]string{"AWS_ACCESS_KEY_ID": accessKeyID, "AWS_SECRET_ACCESS_KEY": secretAccessKey,
+		"AWS_ENDPOINT_URL_STS": sts})
+	getToken := c.EKSTokenFunc(EKS{Cluster: "prod", AWS: AWS{Region: "eu-west-1", Role: assumedRoleARN}})
+	if _, err := getToken(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	isDown.Store(true)
+	if _, err := getToken(t.Context()); err == nil || !strings.Contains(err.Error(), "Unavailable") {
+		t.Errorf("got %v, want the error of the renewal", err)
 	}
 }
 
