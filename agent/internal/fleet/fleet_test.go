@@ -214,11 +214,11 @@ func TestReloader_KeepsPreviousConfigOnError(t *testing.T) {
 	r := p.start()
 	before := p.records()
 	for content, want := range map[string]string{
-		"kubernetes: {accounts: [{name: a, kube":   "invalid YAML",
-		"kubernets: {}":                            "did you mean kubernetes?",
-		"":                                         "kubernetes.accounts is missing",
-		"kubernetes:\n  accounts:\n":               "kubernetes.accounts is missing",
-		"clouddriver: {grpc: nonsense}\n" + good:   "clouddriver.grpc",
+		"kubernetes: {accounts: [{name: a, kube": "invalid YAML",
+		"kubernets: {}":                          "did you mean kubernetes?",
+		"":                                       "kubernetes.accounts is missing",
+		"kubernetes:\n  accounts:\n":             "kubernetes.accounts is missing",
+		"clouddriver: {grpc: nonsense}\n" + good: "clouddriver.grpc",
 		"logging: {level: loud}\nkubernetes: null": "logging.level",
 	} {
 		p.writeFile("armory-agent.yml", content)
