@@ -483,13 +483,12 @@ func (x *MoveProgress) GetRemaining() []*UnmovedAccounts {
 type UnmovedAccounts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One of:
-	//
-	//	waiting    no difference is known, but only a comparison shows whether the account is ready
-	//	blocked    the waiting agent differs from the built-in account
-	//	rejected   the agent is rejected, or cannot load the account
-	//	returning  the account is returning to the built-in provider
-	//	released   the account was released
-	//	no_agent   no agent is connected for the account
+	//   waiting    no difference is known, but only a comparison shows whether the account is ready
+	//   blocked    the waiting agent differs from the built-in account
+	//   rejected   the agent is rejected, or cannot load the account
+	//   returning  the account is returning to the built-in provider
+	//   released   the account was released
+	//   no_agent   no agent is connected for the account
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The reason for display after the number of accounts, such as "blocked by access".
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
@@ -1093,13 +1092,11 @@ type Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// One of:
-	//
-	//	connected  an agent serves the account
-	//	stale      the account is known, but no agent is connected
-	//	paused     an agent serves the account, but cache updates are paused
-	//	released   the account was returned to Clouddriver's own polling
-	//	refused    an agent declares the account, but was rejected
-	//
+	//   connected  an agent serves the account
+	//   stale      the account is known, but no agent is connected
+	//   paused     an agent serves the account, but cache updates are paused
+	//   released   the account was returned to Clouddriver's own polling
+	//   refused    an agent declares the account, but was rejected
 	// A dynamic account that no agent has declared has its own state in lowercase, such as "inactive" or "failed".
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Agent         string                 `protobuf:"bytes,3,opt,name=agent,proto3" json:"agent,omitempty"`
@@ -1121,12 +1118,11 @@ type Account struct {
 	// is not frozen.
 	Freeze *Freeze `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
 	// "reconnecting" if the last session ended seconds ago and no problem is known, or else the first that applies:
-	//
-	//	disconnected  no agent serves the account, and operations fail
-	//	degraded      the account has another problem, such as rejected credentials
-	//	paused        the account was paused, released or deactivated
-	//	frozen        a freeze rejects changes
-	//	healthy
+	//   disconnected  no agent serves the account, and operations fail
+	//   degraded      the account has another problem, such as rejected credentials
+	//   paused        the account was paused, released or deactivated
+	//   frozen        a freeze rejects changes
+	//   healthy
 	Health string `protobuf:"bytes,15,opt,name=health,proto3" json:"health,omitempty"`
 	// The labels that groups select by.
 	Labels map[string]string `protobuf:"bytes,16,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -1144,10 +1140,8 @@ type Account struct {
 	// Cache updates are paused. Unlike the state, this is also set while no agent is connected.
 	Paused bool `protobuf:"varint,22,opt,name=paused,proto3" json:"paused,omitempty"`
 	// The same as state, except for two more values, which state and health do not have:
-	//
-	//	waiting    the built-in provider serves the account, and an agent waits for the handover
-	//	returning  the account is returning to the built-in provider
-	//
+	//   waiting    the built-in provider serves the account, and an agent waits for the handover
+	//   returning  the account is returning to the built-in provider
 	// Neither is a problem, although health is "degraded" or "paused". Empty for bridges of 0.6.0 and earlier.
 	DetailedState string `protobuf:"bytes,23,opt,name=detailed_state,json=detailedState,proto3" json:"detailed_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -11728,13 +11722,12 @@ type Rollout struct {
 	// When the rollout ended, or when its bridge last reported progress.
 	Updated *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=updated,proto3" json:"updated,omitempty"`
 	// One of:
-	//
-	//	running
-	//	complete     every member succeeded
-	//	partial      the rollout succeeded, but members failed or were skipped, as the group allows
-	//	refused      a member rejected the change in preflight, and nothing was changed
-	//	stopped      the rollout failed or was stopped; some members may have the change
-	//	interrupted  its bridge or Clouddriver stopped, and nothing resumed it
+	//   running
+	//   complete     every member succeeded
+	//   partial      the rollout succeeded, but members failed or were skipped, as the group allows
+	//   refused      a member rejected the change in preflight, and nothing was changed
+	//   stopped      the rollout failed or was stopped; some members may have the change
+	//   interrupted  its bridge or Clouddriver stopped, and nothing resumed it
 	State string `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"`
 	// Why the rollout did not succeed, or what a running rollout waits for. A rollout that waits for Orca starts this
 	// with "paused".
@@ -12297,10 +12290,9 @@ type AbortRolloutsResponse struct {
 	// The IDs of the rollouts that were running.
 	Ids []string `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
 	// What happens to the changes of each rollout, by ID. An ID is missing if that is unknown. One of:
-	//
-	//	changes-kept      the changed members keep the change
-	//	rollback-follows  the changed members are rolled back automatically
-	//	rollback-stopped  the rollout had already ended, and its rollback stops
+	//   changes-kept      the changed members keep the change
+	//   rollback-follows  the changed members are rolled back automatically
+	//   rollback-stopped  the rollout had already ended, and its rollback stops
 	Effects       map[string]string `protobuf:"bytes,2,rep,name=effects,proto3" json:"effects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12480,11 +12472,10 @@ func (x *RollBackRolloutResponse) GetRollout() *Rollout {
 type Rollback struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One of:
-	//
-	//	pending     an automatic rollback is about to start
-	//	running
-	//	complete    every changed member was restored
-	//	incomplete  at least one resource was not restored
+	//   pending     an automatic rollback is about to start
+	//   running
+	//   complete    every changed member was restored
+	//   incomplete  at least one resource was not restored
 	State string `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
 	// One line, such as "rolled back 2 of 3 clusters".
 	Summary string `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`

@@ -152,13 +152,12 @@ func (*GetDeckViewResponse_Group) isGetDeckViewResponse_View() {}
 type ViewProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One of:
-	//
-	//	Forbidden            the user lacks READ on a member
-	//	GroupNotFound        the account is not a group
-	//	RolloutNotFound      the stage has not recorded a rollout, or the rollout is older than seven days
-	//	Unsupported          the bridge does not have this view
-	//	Unreachable          the bridge or Fiat is unavailable; retry
-	//	DatabaseUnavailable  retry
+	//   Forbidden            the user lacks READ on a member
+	//   GroupNotFound        the account is not a group
+	//   RolloutNotFound      the stage has not recorded a rollout, or the rollout is older than seven days
+	//   Unsupported          the bridge does not have this view
+	//   Unreachable          the bridge or Fiat is unavailable; retry
+	//   DatabaseUnavailable  retry
 	ReasonCode    string `protobuf:"bytes,1,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
