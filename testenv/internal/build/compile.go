@@ -73,7 +73,7 @@ func (c *Cache) Has(ctx context.Context, programs ...Program) (bool, error) {
 }
 
 func (c *Cache) locatePrograms(ctx context.Context, programs []Program) ([]cachedProgram, error) {
-	version, err := Run(ctx, c.Root, nil, "go", "env", "GOVERSION")
+	version, err := Run(ctx, c.Root, c.goEnv, "go", "env", "GOVERSION")
 	if err != nil {
 		return nil, err
 	}

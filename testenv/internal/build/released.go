@@ -50,15 +50,15 @@ func (c *Cache) Released(ctx context.Context, commit string) (*Cache, error) {
 	return &Cache{Root: sources, Dir: c.Dir, OnProgress: c.OnProgress, goEnv: goEnv}, err
 }
 
-// releaseGoEnv returns the environment variables with which the installed Go builds a release. Releases for Go 1.26 use
-// the upstream module of encoding/json/v2, in a version that does not compile beside the standard package.
+// releaseGoEnv returns the environment variables that build a release. The libraries of the releases for Go 1.26 do not
+// compile with a later Go, so the go command downloads that toolchain as a module.
 func releaseGoEnv(sources string) ([]string, error) {
 	module, err := os.ReadFile(filepath.Join(sources, "go.mod"))
 	if err != nil {
 		return nil, err
 	}
 	if strings.Contains(string(module), "\ngo 1.26") {
-		return []string{"GOEXPERIMENT=nojsonv2"}, nil
+		return []string{"GOTOOLCHAIN=go1.26.7"}, nil
 	}
 	return nil, nil
 }
