@@ -26,7 +26,7 @@ import (
 
 // client-go keeps its API server connections open for the life of the process.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("golang.org/x/net/http2.(*ClientConn).readLoop"))
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http/internal/http2.(*ClientConn).readLoop"))
 }
 
 // signCSR issues a certificate as a bridge would.
