@@ -116,7 +116,7 @@ func (s *fixture) testCleanupWhileAddingAccounts(t *testing.T, db *sql.DB, file 
 			return fmt.Errorf("goes on: %w", triggerCleanup(ctx, db))
 		})
 	}()
-	defer func() { stop(); <-done }()
+	defer func() { stop(); <-done }() //nolint:errcheck // The loop ends only with an error.
 	before := s.countCleanups(t)
 	for round := range 4 {
 		account := fmt.Sprintf("comer-%d", round)

@@ -145,7 +145,7 @@ func (r *abortedRun) awaitResources(t *testing.T) {
 func (r *abortedRun) awaitExit(t *testing.T, done <-chan error) {
 	t.Helper()
 	select {
-	case <-done:
+	case <-done: //nolint:errcheck // An aborted run fails.
 	case <-time.After(3 * time.Minute):
 		must.NoError(t, r.cmd.Process.Kill())
 		t.Errorf("the run did not exit: %s", tail(r.output.String()))

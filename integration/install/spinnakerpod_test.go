@@ -328,7 +328,7 @@ func (p *spinnakerPod) stopOnCleanup() {
 		}
 		p.stopBridge()
 		select {
-		case <-p.bridgeExited:
+		case <-p.bridgeExited: //nolint:errcheck // The tests that depend on the exit code check it.
 		case <-time.After(3 * time.Minute):
 			p.t.Error("the bridge does not end")
 		}

@@ -26,7 +26,7 @@ import (
 // runs the Job that drops the tables, and starts Clouddriver without Fairlead. The built-in provider must then poll and
 // deploy to an account with the same name.
 func (x *fixture) testUninstall(t *testing.T, pod *spinnakerPod) {
-	<-pod.bridgeExited
+	<-pod.bridgeExited //nolint:errcheck // The test of the shutdown has checked the result.
 	must.NoError(t, pod.startBridge())
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute),
 		func(ctx context.Context) error { return pod.checkBridgeReady(ctx) }))

@@ -109,7 +109,7 @@ func (s Supervisor) runBridge(ctx context.Context, adminAddress string) error {
 		}
 	}
 	_ = bridge.Process.Kill()
-	<-exited
+	<-exited //nolint:errcheck // The error only reports the signal.
 	return fmt.Errorf("it was killed because it did not respond for %s", maxFailedProbes*s.ProbeInterval)
 }
 

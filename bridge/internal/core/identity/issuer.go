@@ -372,7 +372,7 @@ func (r *ruleVerifier) matchClaim(subject string, claims tokenClaims) error {
 // parseUnverifiedClaims reads a token's claims without verifying them. Use the result only to select rules and in error
 // messages.
 func parseUnverifiedClaims(token string) (issuer string, audiences []string, subject string) {
-	parsed, err := jose.ParseSigned(token, joseAlgorithms())
+	parsed, err := jose.ParseSignedCompact(token, joseAlgorithms())
 	if err != nil {
 		return "", nil, ""
 	}

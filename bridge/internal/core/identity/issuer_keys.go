@@ -27,7 +27,7 @@ type staticKeySet struct{ keys *jose.JSONWebKeySet }
 
 // VerifySignature implements oidc.KeySet.
 func (k staticKeySet) VerifySignature(_ context.Context, token string) ([]byte, error) {
-	parsed, err := jose.ParseSigned(token, joseAlgorithms())
+	parsed, err := jose.ParseSignedCompact(token, joseAlgorithms())
 	if err != nil {
 		return nil, errors.New("malformed")
 	}

@@ -154,8 +154,8 @@ func TestHoldNewAccounts_HoldsUntilCallerDisconnects(t *testing.T) {
 		t.Errorf("%+v", list)
 	}
 	select {
-	case <-r.holdEnded:
-		t.Error("the hold ended while the caller was still connected")
+	case cause := <-r.holdEnded:
+		t.Error("the hold ended while the caller was still connected:", cause)
 	default:
 	}
 	disconnect()

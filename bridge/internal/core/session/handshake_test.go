@@ -143,7 +143,7 @@ func TestHandshake_LogsFailureReason(t *testing.T) {
 		if _, _, err := creds.ServerHandshake(conn); err == nil {
 			t.Errorf("%s: the handshake succeeded", name)
 		}
-		<-done
+		<-done //nolint:errcheck // Only the server's log is checked.
 		_, _ = conn.Close(), listener.Close()
 		for _, part := range c.says {
 			if !strings.Contains(log.String(), part) {
