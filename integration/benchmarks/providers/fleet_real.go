@@ -25,7 +25,7 @@ import (
 )
 
 // probeNamespace has the pods of the lag measurement, which no node runs.
-const probeNamespace = "probe-0"
+const probeNamespace = metav1.NamespaceDefault
 
 // realFleet has real control planes with simulated nodes, and the applications of a fake cluster in each.
 type realFleet struct {
