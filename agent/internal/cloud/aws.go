@@ -56,8 +56,8 @@ const (
 	fallbackRegion = "us-east-1"
 )
 
-// retrieve returns credentials whose expiry is credentialsExpiryWindow before the real one.
-func (p *awsProvider) retrieve(ctx context.Context) (aws.Credentials, error) {
+// retrieveWithMargin returns credentials whose expiry is credentialsExpiryWindow before the real one.
+func (p *awsProvider) retrieveWithMargin(ctx context.Context) (aws.Credentials, error) {
 	keys, err := p.Retrieve(ctx)
 	if keys.CanExpire {
 		keys.Expires = keys.Expires.Add(-credentialsExpiryWindow)
@@ -84,7 +84,7 @@ func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentia
 		"AWS_DEFAULT_REGION"))
 	id := newAWSIdentity(identity)
 	if cached := c.cachedProvider(id); cached != nil {
-		keys, err := cached.retrieve(ctx)
+		keys, err := cached.retrieveWithMargin(ctx)
 		if err == nil && cached.canReuse(keys) {
 			return keys, cached.stsEndpoint, nil
 		}
@@ -93,7 +93,7 @@ func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentia
 	if err != nil {
 		return aws.Credentials{}, stsEndpoint{}, fmt.Errorf("AWS: %w", err)
 	}
-	keys, err := provider.retrieve(ctx)
+	keys, err := provider.retrieveWithMargin(ctx)
 	if err != nil {
 		return aws.Credentials{}, stsEndpoint{}, fmt.Errorf("AWS: cannot get credentials: %w", err)
 	}

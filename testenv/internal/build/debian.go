@@ -6,13 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"time"
 )
-
-// probeTimeout is how long a tool may take to print its version.
-const probeTimeout = time.Minute
 
 // Tool is a program that is already installed or that Debian packages provide.
 type Tool struct {
@@ -58,25 +53,6 @@ func lookPath(name string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("no %s in PATH", name)
-}
-
-// checkVersion returns an error unless "program --version" prints minVersion or a later version.
-func checkVersion(program string, environment []string, minVersion version) error {
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
-	defer cancel()
-	output, err := Run(ctx, "/", environment, program, "--version")
-	if err != nil {
-		return fmt.Errorf("%s does not start: %w", program, err)
-	}
-
-	found := versionNumber.FindString(output)
-	if found == "" {
-		return fmt.Errorf("%s does not report its version", program)
-	}
-	if slices.Compare(versionNumbers(version(found)), versionNumbers(minVersion)) < 0 {
-		return fmt.Errorf("%s is version %s", program, found)
-	}
-	return nil
 }
 
 // MariaDB returns the MariaDB server. The core packages are sufficient and, unlike mariadb-server, start no service.

@@ -80,8 +80,8 @@ func findDifferences(status *ReplacementsStatus) []Finding {
 }
 
 func classifyReplacement(r builtin.Replacement) Finding {
-	const fix = `to keep the move, delete the built-in account or run "fairlead account allow-replacement NAME", ` +
-		`and to move the account back, run "fairlead account release NAME --yes"`
+	const fix = `if this is intended, delete the built-in account or run "fairlead account allow-replacement NAME", ` +
+		`and otherwise move the account back with "fairlead account release NAME --yes"`
 	switch {
 	case r.IsAmbiguous:
 		return Finding{Level: Warning, Code: reasoncode.NameConflict,
