@@ -14,6 +14,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
@@ -46,6 +47,8 @@ const (
 	// credentialsExpiryWindow is how long before their expiry credentials are renewed. The credentials of an assumed
 	// role last 15 minutes, and an EKS token expires no later than the credentials that signed it.
 	credentialsExpiryWindow = time.Minute
+	// instanceRenewalInterval is the time between attempts to renew the overdue credentials of an EC2 instance.
+	instanceRenewalInterval = time.Minute
 	// staticCredentialsTTL is how long credentials without an expiry are cached.
 	staticCredentialsTTL = time.Minute
 	// providerIdleTimeout is how long an unused provider stays cached, for example after its kubeconfig has changed.
@@ -56,13 +59,19 @@ const (
 	fallbackRegion = "us-east-1"
 )
 
-// retrieveWithMargin returns credentials whose expiry is credentialsExpiryWindow before the real one.
-func (p *awsProvider) retrieveWithMargin(ctx context.Context) (aws.Credentials, error) {
+// retrieve returns credentials whose expiry is the time to retrieve them again, which is normally
+// credentialsExpiryWindow before the real one. The credentials of an EC2 instance stay usable after that time, because
+// AWS extends them while the metadata service cannot renew them.
+func (p *awsProvider) retrieve(ctx context.Context) (aws.Credentials, error) {
 	keys, err := p.Retrieve(ctx)
-	if keys.CanExpire {
-		keys.Expires = keys.Expires.Add(-credentialsExpiryWindow)
+	if err != nil || !keys.CanExpire {
+		return keys, err
 	}
-	return keys, err
+	keys.Expires = keys.Expires.Add(-credentialsExpiryWindow)
+	if keys.Expired() && keys.Source == ec2rolecreds.ProviderName {
+		keys.Expires = time.Now().Add(instanceRenewalInterval)
+	}
+	return keys, nil
 }
 
 // canReuse reports whether the credentials of a cached provider are current. After a failed renewal, the SDK returns
@@ -84,7 +93,7 @@ func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentia
 		"AWS_DEFAULT_REGION"))
 	id := newAWSIdentity(identity)
 	if cached := c.cachedProvider(id); cached != nil {
-		keys, err := cached.retrieveWithMargin(ctx)
+		keys, err := cached.retrieve(ctx)
 		if err == nil && cached.canReuse(keys) {
 			return keys, cached.stsEndpoint, nil
 		}
@@ -93,7 +102,7 @@ func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentia
 	if err != nil {
 		return aws.Credentials{}, stsEndpoint{}, fmt.Errorf("AWS: %w", err)
 	}
-	keys, err := provider.retrieveWithMargin(ctx)
+	keys, err := provider.retrieve(ctx)
 	if err != nil {
 		return aws.Credentials{}, stsEndpoint{}, fmt.Errorf("AWS: cannot get credentials: %w", err)
 	}

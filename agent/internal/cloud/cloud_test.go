@@ -191,6 +191,40 @@ func TestEKSTokens_ReportsFailedRenewal(t *testing.T) {
 	}
 }
 
+func TestEKSTokens_OutlastInstanceMetadataOutage(t *testing.T) {
+	var isDown atomic.Bool
+	fakeMetadata := startServer(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case isDown.Load():
+			http.NotFound(w, r)
+		case r.Method == http.MethodPut:
+			w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "300")
+			_, _ = fmt.Fprint(w, "session")
+		case strings.HasSuffix(r.URL.Path, "/security-credentials/"):
+			_, _ = fmt.Fprint(w, "node-role")
+		default:
+			_, _ = fmt.Fprintf(w, `{"Code":"Success","AccessKeyId":%q,"SecretAccessKey":%q,"Token":%q,"Expiration":%q}`,
+				roleAccessKeyID, roleSecretAccessKey, sessionToken,
+				time.Now().Add(credentialsExpiryWindow/2).UTC().Format(time.RFC3339))
+		}
+	})
+	c := newTestCloud(t, map[string]string{"AWS_EC2_METADATA_SERVICE_ENDPOINT": fakeMetadata,
+		"AWS_EC2_METADATA_DISABLED": "false"})
+	getToken := c.EKSTokenFunc(EKS{Cluster: "prod", AWS: AWS{Region: "eu-west-1"}})
+	if _, err := getToken(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	isDown.Store(true)
+	token, err := getToken(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !token.ExpiresAt.After(time.Now()) {
+		t.Errorf("the token expired at %s, so each request would sign a new one", token.ExpiresAt)
+	}
+}
+
 func TestEKSTokens_AssumesRoleAndWebIdentity(t *testing.T) {
 	respond := func(w http.ResponseWriter, action string) {
 		_, _ = fmt.Fprintf(w,
