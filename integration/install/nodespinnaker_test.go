@@ -106,9 +106,12 @@ func (n *nodeInstall) packClouddriver() (layer v1.Layer, classPath string) {
 	for _, name := range []string{"bin", "conf", "lib"} {
 		link(filepath.Join(java, "../..", name), "opt/java/"+name)
 	}
+	// Libraries go to /usr/lib, because the image has no ld.so.cache. The dynamic loader keeps its path.
 	n.shell(fmt.Sprintf(`cd %q/root
-ldd opt/java/bin/java opt/java/lib/server/libjvm.so | grep -o '\s/\S*' | grep -v libjli | sort -u |
-  xargs cp --parents -t .
+mkdir -p usr/lib
+ldd opt/java/bin/java opt/java/lib/server/libjvm.so | grep -v libjli >../libraries
+awk '$2 == "=>" { print $3 }' ../libraries | sort -u | xargs cp -t usr/lib
+awk '$1 ~ /^\// && NF == 2 { print $1 }' ../libraries | sort -u | xargs cp --parents -t .
 tar -chf ../layer.tar --mode=a+rX --exclude=src.zip --ignore-failed-read *`, dir))
 	layer, err = tarball.LayerFromFile(filepath.Join(dir, "layer.tar"), tarball.WithMediaType(types.OCILayer),
 		tarball.WithCompressionLevel(gzip.NoCompression))

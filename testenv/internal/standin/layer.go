@@ -11,12 +11,18 @@ import (
 )
 
 // layerPrelude creates a layer's root directory, and the functions that add this machine's files to it.
+// Libraries go to /usr/lib, because an image has no ld.so.cache with this machine's other directories. The dynamic
+// loader keeps its path.
 const layerPrelude = `umask 022
 mkdir -p root/{bin,usr/bin}
 cd root
 mkdir -m 1777 tmp
 add_libraries() {
-  ldd "$@" | grep -oE '\s(/usr)?/lib\S*' | grep -v libjli | sort -u | xargs cp --parents -t .
+  local libraries
+  libraries=$(ldd "$@" | grep -v libjli)
+  mkdir -p usr/lib
+  awk '$2 == "=>" { print $3 }' <<<"$libraries" | sort -u | xargs -r cp -f -t usr/lib
+  awk '$1 ~ /^\// && NF == 2 { print $1 }' <<<"$libraries" | sort -u | xargs -r cp -f --parents -t .
 }
 add_programs() {
   for name; do
