@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/unreachable"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -86,4 +87,16 @@ func TestConfigReload_ReportsInvalidFileUntilFixed(t *testing.T) {
 	b.WaitFor("the file is reported as invalid", reports(true, "0"))
 	write("")
 	b.WaitFor("the file is valid again", reports(false, "1"))
+}
+
+func TestConfigReload_ReportsInvalidFileWhileWaitingForDatabase(t *testing.T) {
+	t.Parallel()
+	c := bridgetest.NewConfig(t, "bridge@tcp("+unreachable.Address(t)+")/clouddriver")
+	c.File = filepath.Join(t.TempDir(), "fairlead-bridge.yml")
+	must.NoError(t, os.WriteFile(c.File, []byte("cahce: {}\n"), 0o600))
+	b := bridgetest.Run(t, c)
+	b.WaitFor("the file is reported as invalid", func() bool {
+		_, status := b.Post("/fairlead.admin.v1.AdminService/GetStatus", "{}")
+		return strings.Contains(status, "fairlead config check --bridge-config")
+	})
 }

@@ -45,6 +45,7 @@ func (c *Core) RefreshTask(table string, refresh func(context.Context) error) Ta
 
 // addCoreTasks adds the background loops of the core. Sessions.Run also runs those of its components.
 func (c *Core) addCoreTasks() {
+	c.AddTasks(BeforeDatabase, c.ConfigWatcher.Run)
 	c.AddTasks(UntilStopped,
 		c.RestoreDetector.Run,
 		c.Cache.Run,
@@ -61,7 +62,6 @@ func (c *Core) addCoreTasks() {
 		c.Peers.Run,
 		c.Peers.RunProbes,
 		c.Sessions.Run,
-		c.ConfigWatcher.Run,
 		c.awaitReady,
 		func(ctx context.Context) error { return scrub.Run(ctx, c.Store, c.Log) },
 	)

@@ -60,7 +60,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		return string(content)
 	}
 	// Start with a value that matches no file content, so that the file is always reloaded once. It may have changed
-	// while the bridge was waiting for its database.
+	// since the bridge loaded it.
 	applied := "error: not read yet"
 	previous := read()
 	for range wake.Every(ctx, pollInterval) {
