@@ -105,8 +105,8 @@ func explainNetworkError(st *status.Status) string {
 	return ""
 }
 
-const reachabilityAdvice = "check clouddriver.grpc, the load balancer and firewalls, and set HTTPS_PROXY if this " +
-	"network requires a proxy"
+const reachabilityAdvice = "check clouddriver.grpc (the Helm value bridge.address), the load balancer and " +
+	"firewalls, and set HTTPS_PROXY if this network requires a proxy"
 
 // explainConnectionError explains the description of a gRPC connection error.
 func explainConnectionError(description string) string {

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"path/filepath"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
@@ -18,8 +19,8 @@ func configChecks() []check {
 			if env.ConfigReloadFailed {
 				return []Finding{{Level: Fault, Code: reasoncode.InvalidConfiguration,
 					Text:    env.Config.File + " is invalid, so the bridge is using its previous settings and would fail to restart",
-					Fix:     "correct the file",
-					Command: "fairlead config check --bridge-config " + shell.Quote(env.Config.File)}}
+					Fix:     "find the error with this command or in the bridge's log, and apply a corrected file",
+					Command: "fairlead config check --bridge-config " + shell.Quote(filepath.Base(env.Config.File))}}
 			}
 			if !env.Config.Absent() {
 				return nil

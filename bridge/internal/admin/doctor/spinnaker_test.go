@@ -28,12 +28,15 @@ func runProfileCheck(t *testing.T, check, profile string) Finding {
 }
 
 func TestConfigFile_FailsIfReloadFailed(t *testing.T) {
-	for _, f := range Run(t.Context(), &Target{Config: &config.Config{File: "bridge.yml"}, ConfigReloadFailed: true}) {
-		if f.Check == "configuration-file" && f.Level == Fault && strings.Contains(f.Command, "config check") {
+	// The path in the bridge's pod does not exist where the user runs the command.
+	const want = "fairlead config check --bridge-config bridge.yml"
+	target := &Target{Config: &config.Config{File: "/etc/fairlead-bridge/bridge.yml"}, ConfigReloadFailed: true}
+	for _, f := range Run(t.Context(), target) {
+		if f.Check == "configuration-file" && f.Level == Fault && f.Command == want {
 			return
 		}
 	}
-	t.Error("no error for the invalid file")
+	t.Errorf("no error with the command %q", want)
 }
 
 func TestConfigFile_WarnsIfMissing(t *testing.T) {

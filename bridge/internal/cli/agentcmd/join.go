@@ -308,7 +308,8 @@ func describeToken(in *join.Installation) string {
 	text += fmt.Sprintf("\nThe agent inherits the account's settings (%s).",
 		strings.Join(in.InheritedSettingNames(), ", "))
 	if in.InheritsRBAC {
-		text += fmt.Sprintf("\nTo match the account's access, it gets %s.", in.DescribeRBAC())
+		text += fmt.Sprintf("\nFor what Spinnaker has deployed and shows, it gets %s. "+
+			"The plan lists any access that it lacks.", in.DescribeRBAC())
 	}
 	if in.Conflict != "" {
 		return text + "\nRepeat any --rbac and --values of the previous agent."

@@ -53,5 +53,5 @@ func (o *Options) warnIfDatabaseUnavailable(ctx context.Context) {
 		fmt.Fprint(stderr, "\r\x1b[K") // Erase the progress message.
 	}
 	fmt.Fprintln(stderr, `Warning: the bridge is waiting for its database, which is unavailable. `+
-		`Group commands need it; run "fairlead doctor" for details.`)
+		`Most commands need it; run "fairlead doctor" for details.`)
 }

@@ -94,7 +94,8 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 			return err
 		}
 		if len(found) == 0 {
-			cleanFiles = append(cleanFiles, file+"\tno Armory Scale Agent plugin settings found")
+			cleanFiles = append(cleanFiles, file+"\tno Armory Scale Agent plugin settings found; "+
+				"to validate a bridge configuration, use --bridge-config")
 		}
 		for _, s := range found {
 			s = s.RequireEquivalent(result.DisablesDynamicAccounts)

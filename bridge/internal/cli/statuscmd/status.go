@@ -27,7 +27,10 @@ includes the bridge's version, CA pin and cache mode, a summary of account healt
 that are connected to this bridge. Run "fairlead agent list" to see the agents of all bridges.
 
 While you move built-in accounts to agents, the output also shows how many have moved, and what the
-others lack.`,
+others lack.
+
+The exit code is 0 whenever the bridge responds, even with problems. For a script that must fail on
+an error, use "fairlead doctor".`,
 		Example: `  fairlead status
   fairlead status -o json`,
 		Args: cmdutil.RangeArgs(0, 0),

@@ -159,7 +159,7 @@ func returnAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) e
 		}
 	}
 	if len(failed) > 0 {
-		fmt.Fprintf(out, "Moved back or removed %s; %d failed. Run the same command again to retry.\n",
+		fmt.Fprintf(out, "Moved back or removed %s; %d failed. Fix their errors, and run the same command again.\n",
 			english.Pluralize(returned, "account"), len(failed))
 		return errors.Join(failed...)
 	}

@@ -55,7 +55,8 @@ func (r *Registry) RemovalRejection(name string) string {
 		return ""
 	}
 	return fmt.Sprintf(`cannot remove or release account %q: its agent %s is connected, and another agent `+
-		`could take the name. Stop that agent and retry after %s, or move the account with `+
+		`could take the name, which a replaceAfter policy protects. Stop that agent and retry after %s, or remove `+
+		`the policy from the bridge configuration. To give the name to another cluster instead, run `+
 		`"fairlead account allow-replacement %s --cluster ID"`,
 		name, existing.DeclaringAgent, ReconnectTimeout, shell.Quote(name))
 }

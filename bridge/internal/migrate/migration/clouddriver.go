@@ -13,7 +13,8 @@ var sourceDescriptions = map[scan.Source]string{
 	scan.ConfiguredSource: "Clouddriver's configuration",
 }
 
-const joinFix = `install an agent in the cluster with "fairlead agent join --account NAME"`
+const joinFix = `install an agent in the cluster with "fairlead agent join --account NAME", ` +
+	`and wait until "fairlead account list" shows it as Waiting`
 
 // clouddriverEntries returns Clouddriver's own accounts as input for a plan.
 func (s *Service) clouddriverEntries(ctx context.Context, scope Scope) ([]AccountEntry, error) {

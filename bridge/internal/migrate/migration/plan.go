@@ -312,7 +312,8 @@ func lacksOnlyKubeconfig(armoryAccount store.ArmoryAccount, servers []string) bo
 func (f PlanInput) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) Step {
 	if !kubeconfigHelps {
 		if f.Scope.FromClouddriver {
-			return s.markBlocked(reasoncode.InvalidConfiguration, err.Error(), joinFix)
+			return s.markBlocked(reasoncode.InvalidConfiguration,
+				"no agent is waiting for the account, and it cannot move with its own credentials: "+err.Error(), joinFix)
 		}
 		return s.markBlocked(reasoncode.InvalidConfiguration,
 			err.Error(), "run \"fairlead account add "+shell.Quote(s.Name)+
