@@ -166,6 +166,7 @@ spec:
 	pod := n.newestClouddriverPod()
 	defer n.watchReadiness(pod)()
 	n.awaitOutput("fairlead status", "the bridge is not running.*autoRolback")
+	n.shell("! fairlead doctor")
 
 	setConfig("")
 	n.awaitBridgeStarted(pod)
