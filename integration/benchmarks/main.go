@@ -56,6 +56,9 @@ func main() {
 			continue
 		}
 		err := b.run(ctx, arguments)
+		if err != nil && ctx.Err() != nil {
+			err = fmt.Errorf("interrupted: %w", err)
+		}
 		stop()
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "bench %s: %v\n", name, err)

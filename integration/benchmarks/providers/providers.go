@@ -78,8 +78,16 @@ func parseOptions(arguments []string) (options, error) {
 		return o, fmt.Errorf("-real-agents is %d, but must be at least %d", o.realAgents, o.minClusters)
 	case o.windowPeriod < probeInterval:
 		return o, fmt.Errorf("-window is %s, but must be at least %s", o.windowPeriod, probeInterval)
+	case o.outputDir != "" && !o.canDrawChart():
+		return o, errors.New("-output draws a chart, which needs both providers and a -max of at least twice -min")
 	}
 	return o, nil
+}
+
+// canDrawChart reports whether a run measures two sizes of each provider.
+func (o options) canDrawChart() bool {
+	hasBothProviders := slices.Contains(o.providers, builtInName) && slices.Contains(o.providers, fairleadName)
+	return hasBothProviders && o.maxClusters >= 2*o.minClusters
 }
 
 // Run runs the benchmark with the given command-line arguments and prints the results.
@@ -87,6 +95,11 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	b := &bench{}
 	if b.options, err = parseOptions(arguments); err != nil {
 		return err
+	}
+	if b.outputDir != "" {
+		if err := prepareOutput(b.outputDir); err != nil {
+			return fmt.Errorf("-output is %q, but must be a writable directory: %w", b.outputDir, err)
+		}
 	}
 	if b.dir == "" {
 		if b.dir, err = os.MkdirTemp("", "fairlead-bench-providers-"); err != nil {

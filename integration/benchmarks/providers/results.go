@@ -2,6 +2,7 @@ package providers
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -104,9 +105,6 @@ func saveResults(dir string, results []result) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
 	if err := os.WriteFile(filepath.Join(dir, resultsFile), append(content, '\n'), 0o644); err != nil {
 		return err
 	}
@@ -115,4 +113,16 @@ func saveResults(dir string, results []result) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, chartFile), []byte(chart), 0o644)
+}
+
+// prepareOutput creates the directory for the results and tests a write, so that a long run does not lose them.
+func prepareOutput(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	probe, err := os.CreateTemp(dir, "probe")
+	if err != nil {
+		return err
+	}
+	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
