@@ -123,6 +123,12 @@ func TestDiagnose_CountsTheProgressDeadlineFromTheStagesChange(t *testing.T) {
 		}
 		return nil
 	}
+	// Counting the pod is the Deployment's last progress. If that comes after the deadline, the deadline starts again.
+	must.Eventually(t, 30*time.Second, "the pod", func() bool {
+		var deployment appsv1.Deployment
+		must.NoError(t, json.Unmarshal([]byte(f.mustRun(get("Deployment", "web").op("default"))), &deployment))
+		return deployment.Status.UpdatedReplicas == 1
+	})
 	must.Eventually(t, 30*time.Second, "the deadline", func() bool { return readCause("").GetAgeMs() == 1000 })
 
 	if cause := readCause("run:find:read"); cause != nil {
