@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -147,4 +148,29 @@ func TestMigrateArmory_WaitsForClouddriver(t *testing.T) {
 	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --accounts prod --wait 10s", "prod pending zone eu")
 	resume()
 	f.expectOutput(0, "migrate armory --apply --accounts prod", "prod usable")
+}
+
+func TestMigrateArmory_RollbackWaitsForFirstPoll(t *testing.T) {
+	t.Parallel()
+	f := newArmoryFixture(t, armoryDynamicAccount("prod", nil))
+	builtIn := map[string]any{"name": "prod", "kubeconfigContents": testKubeconfig}
+	plugin := f.RunFakePlugin(fakeplugin.Options{Configured: []map[string]any{builtIn}})
+	f.connectAgent("eu")
+	f.expectOutput(0, "migrate armory --apply --accounts prod", "prod usable")
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_UNSPECIFIED)
+
+	result := make(chan string, 1)
+	go func() {
+		out, _ := f.run("migrate armory --rollback --wave 1 --yes")
+		result <- out
+	}()
+	f.WaitFor("the dynamic account is removed", func() bool {
+		out, code := f.run("account dynamic")
+		return code == 0 && !strings.Contains(out, "prod")
+	})
+
+	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
+	if out := <-result; !strings.Contains(strings.Join(strings.Fields(out), " "), "prod rolled back") {
+		t.Errorf("got %s", out)
+	}
 }

@@ -37,13 +37,12 @@ func (s *Service) findAdoptions(ctx context.Context, list []store.WaveAccount) (
 	return adoptions, err
 }
 
-// forEachAdopted runs a step concurrently for the adopted accounts of a batch that have not failed, and records its
-// failures.
-func (r *rollback) forEachAdopted(batch []int, step func(store.WaveAccount) error) {
+// forEachRemaining runs a step concurrently for the accounts of a batch that have not failed, and records its failures.
+func (r *rollback) forEachRemaining(batch []int, step func(store.WaveAccount) error) {
 	var steps sync.WaitGroup
 	for _, i := range batch {
 		a := r.accounts[i]
-		if !r.adoptions[a.WaveID] || r.results[i].Reason != "" {
+		if r.results[i].Reason != "" {
 			continue
 		}
 		steps.Go(func() {
@@ -56,13 +55,16 @@ func (r *rollback) forEachAdopted(batch []int, step func(store.WaveAccount) erro
 	steps.Wait()
 }
 
-// checkReturn returns an error unless the built-in account can take an adopted account back.
-func (s *Service) checkReturn(ctx context.Context, r *rollback, name string) error {
+// checkReturn returns an error if the account is adopted, and the built-in account cannot take it back.
+func (s *Service) checkReturn(ctx context.Context, r *rollback, a store.WaveAccount) error {
+	if !r.adoptions[a.WaveID] {
+		return nil
+	}
 	// The built-in account cannot reach its cluster while it is sealed.
-	if err := s.opts.RestoreKubeconfig(ctx, r.user.Name, name); err != nil {
+	if err := s.opts.RestoreKubeconfig(ctx, r.user.Name, a.Account); err != nil {
 		return reasoncode.NotRestorable.Wrap(err)
 	}
-	return s.opts.Handover.CheckReturn(ctx, r.user.Name, name, r.Approved)
+	return s.opts.Handover.CheckReturn(ctx, r.user.Name, a.Account, r.Approved)
 }
 
 // acquireSwitchSlot waits until no other batch of adopted accounts is switching. release is idempotent.
@@ -89,10 +91,11 @@ func (s *Service) awaitSwitch(ctx context.Context, names []string) {
 	}
 }
 
-// awaitReturn waits for Clouddriver's first poll of an adopted account. It first returns an account that is in an
-// agent's configuration, however it got there.
-func (s *Service) awaitReturn(ctx context.Context, a store.WaveAccount) error {
-	if a.PlannedAction == intentReplace || s.opts.Handover.IsInAgentConfiguration(a.Account) {
+// awaitReturn waits for Clouddriver's first poll, if a built-in account takes the name. It first returns an adopted
+// account that is in an agent's configuration, however it got there.
+func (s *Service) awaitReturn(ctx context.Context, r *rollback, a store.WaveAccount) error {
+	isInAgentConfiguration := a.PlannedAction == intentReplace || s.opts.Handover.IsInAgentConfiguration(a.Account)
+	if r.adoptions[a.WaveID] && isInAgentConfiguration {
 		return s.opts.Handover.Return(ctx, a.Account)
 	}
 	return s.opts.Registry.AwaitFirstPoll(ctx, a.Account)

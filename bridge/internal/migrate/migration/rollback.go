@@ -118,7 +118,7 @@ func (s *Service) rollbackBatch(ctx context.Context, r *rollback, batch []int) (
 		return err
 	}
 	defer releaseSlot()
-	r.forEachAdopted(batch, func(a store.WaveAccount) error { return s.checkReturn(ctx, r, a.Account) })
+	r.forEachRemaining(batch, func(a store.WaveAccount) error { return s.checkReturn(ctx, r, a) })
 
 	var removing []string
 	var started []store.WaveAccount
@@ -148,11 +148,10 @@ func (s *Service) rollbackBatch(ctx context.Context, r *rollback, batch []int) (
 		s.awaitSwitch(waitCtx, removing)
 		releaseSlot()
 	})
-	r.forEachAdopted(batch, func(a store.WaveAccount) error {
+	r.forEachRemaining(batch, func(a store.WaveAccount) error {
 		s.opts.DynamicAccounts.WaitUntilStable(waitCtx, []string{a.Account})
-		return s.awaitReturn(ctx, a)
+		return s.awaitReturn(ctx, r, a)
 	})
-	s.opts.DynamicAccounts.WaitUntilStable(waitCtx, removing)
 
 	current, err := s.loadDynamicAccounts(ctx, started)
 	if err != nil {
