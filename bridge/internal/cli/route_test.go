@@ -61,7 +61,8 @@ func TestRoute_FollowsThePrecedenceOfFlagsAndVariables(t *testing.T) {
 
 func TestRoute_ExplainsInvalidSelections(t *testing.T) {
 	t.Parallel()
-	expectOutput(t, "status", cmdutil.ExitUsage, "no kubeconfig found", "--bridge-kubeconfig or KUBECONFIG")
+	expectOutput(t, "status", cmdutil.ExitUsage, "no kubeconfig found", "--bridge-kubeconfig or KUBECONFIG",
+		"FAIRLEAD_BRIDGE")
 	expectOutput(t, "status --context prod", cmdutil.ExitUsage, `context "prod" not found`, "is missing or has no contexts")
 	expectOutput(t, "version", 0, "Client version:", "warning:", "no kubeconfig found")
 

@@ -111,7 +111,7 @@ func (o *Options) podRoute(config *tls.Config) (BridgeRoute, error) {
 		cluster, err := o.Cluster()
 		if errors.Is(err, discovery.ErrNoKubeconfig) {
 			return BridgeRoute{}, UsageErrorf("cannot find a bridge: %v; specify the kubeconfig of Spinnaker's cluster with "+
-				"--bridge-kubeconfig or KUBECONFIG, connect directly with --bridge and --token-file, "+
+				"--bridge-kubeconfig or KUBECONFIG, connect directly with --bridge (FAIRLEAD_BRIDGE) and --token-file, "+
 				`or run "fairlead login URL"`, err)
 		}
 		if err != nil {
