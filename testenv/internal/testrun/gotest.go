@@ -25,8 +25,10 @@ type event struct {
 type eventParser struct {
 	out      io.Writer
 	progress *progress
-	packages map[string]*packageState
-	results  []result
+	// isInterrupted reports whether the run has been interrupted.
+	isInterrupted func() bool
+	packages      map[string]*packageState
+	results       []result
 }
 
 // packageState is the state of a package that has not finished.
@@ -40,8 +42,8 @@ type packageState struct {
 	results []result
 }
 
-func newEventParser(out io.Writer, p *progress) *eventParser {
-	return &eventParser{out: out, progress: p, packages: map[string]*packageState{}}
+func newEventParser(out io.Writer, p *progress, isInterrupted func() bool) *eventParser {
+	return &eventParser{out: out, progress: p, isInterrupted: isInterrupted, packages: map[string]*packageState{}}
 }
 
 // parseLine handles one line of standard output.
@@ -121,8 +123,18 @@ func (p *eventParser) finishTest(state *packageState, e event) {
 			r.reason = skipReason(output.String())
 		}
 	}
+	r.checksSafety = r.outcome == failed && p.violatesInvariant(state, r)
 	delete(state.running, e.Test)
 	state.results = append(state.results, r)
+}
+
+// violatesInvariant reports whether the failure r, which has just occurred, counts as a violated safety invariant. An
+// interruption also stops the servers of a test, so a failure after it does not count.
+func (p *eventParser) violatesInvariant(state *packageState, r result) bool {
+	if p.isInterrupted() || state.fatal == incompleteOutput {
+		return false
+	}
+	return state.invariantTests[r.topLevel()]
 }
 
 // finishPackage moves the results of a package to p.results. o is skipped for a package without test files.
@@ -131,8 +143,9 @@ func (p *eventParser) finishPackage(pkg string, o outcome) {
 	delete(p.packages, pkg)
 	for _, test := range slices.Sorted(maps.Keys(state.running)) {
 		p.print(state.running[test].String())
-		state.results = append(state.results,
-			result{pkg: pkg, test: test, outcome: failed, reason: "did not finish", final: true})
+		r := result{pkg: pkg, test: test, outcome: failed, reason: "did not finish", final: true}
+		r.checksSafety = p.violatesInvariant(state, r)
+		state.results = append(state.results, r)
 	}
 	failures := 0
 	for i := range state.results {
@@ -141,7 +154,6 @@ func (p *eventParser) finishPackage(pkg string, o outcome) {
 			continue
 		}
 		failures++
-		r.checksSafety = state.invariantTests[r.topLevel()] && state.fatal != incompleteOutput
 		switch {
 		case state.fatal != "":
 			r.final, r.reason = true, state.fatal+" in this package"

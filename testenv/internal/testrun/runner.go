@@ -143,7 +143,7 @@ func (r *Runner) runStep(ctx context.Context, step Step) *stepReport {
 
 func (r *Runner) runGoTest(ctx context.Context, report *stepReport, finished *progress) {
 	test := report.step.Test
-	parser := newEventParser(r.out, finished)
+	parser := newEventParser(r.out, finished, func() bool { return ctx.Err() != nil })
 	err := r.execute(ctx, report.step, test.command(), parser.parseLine)
 	report.results = parser.finish()
 	if test.Defers {

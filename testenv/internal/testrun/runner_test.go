@@ -246,6 +246,25 @@ func (w cancelWriter) Write(data []byte) (int, error) {
 	return w.Writer.Write(data)
 }
 
+func TestRunner_KeepsOnlySafetyFailuresFromBeforeAnInterruption(t *testing.T) {
+	const script = `event() { echo "{\"Action\":\"$1\",\"Package\":\"p\",\"Test\":\"$2\",\"Output\":\"$3\"}"; }
+if ! mkdir started; then event pass TestOther; event pass; exit; fi
+for test in TestBroken TestCanceled TestUnfinished; do event run $test; event output $test "$MARKER"; done
+event fail TestBroken
+trap 'event fail TestCanceled; event fail; exit 1' INT
+echo ready
+while :; do sleep 0.05; done`
+	runner := newRunner(t.TempDir(), Step{Name: "suite", Env: []string{"MARKER=" + invariant.Marker},
+		Test: &GoTest{Command: []string{"sh", "-c", script}}})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if err := runner.Run(ctx, cancelWriter{io.Discard, cancel}); !errors.Is(err, context.Canceled) {
+		t.Fatalf("Run returned %v, want the interruption", err)
+	}
+
+	expectRun(t, runner, false, "TestBroken: safety invariant failed in an earlier run", "1 passed, 1 failed")
+}
+
 func TestRunner_FailsWhenInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
