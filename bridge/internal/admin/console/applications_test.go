@@ -1,6 +1,8 @@
 package console_test
 
 import (
+	"database/sql"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/workloads"
 )
 
@@ -24,13 +27,26 @@ func storefrontManifests(pods, ready int) []string {
 	return d.Manifests()
 }
 
-// awaitIndex waits until the bridge has indexed n accounts.
-func (f *fixture) awaitIndex(n int) {
-	f.t.Helper()
-	f.WaitFor("the index is loaded", func() bool {
-		_, body := f.Post("/fairlead.admin.v1.AdminService/ListApplicationHealth", "{}")
-		return strings.Contains(strings.ReplaceAll(body, " ", ""), fmt.Sprintf(`"indexedAccounts":%d,`, n))
-	})
+// awaitIndex waits until the bridge has indexed n accounts. The timeout applies to each step of the index's progress,
+// because the time for a whole fleet depends on the machine's load.
+func (f *fixture) awaitIndex(t *testing.T, n int) {
+	t.Helper()
+	for indexed := f.countIndexedAccounts(t); indexed != n; {
+		previous := indexed
+		what := fmt.Sprintf("the index has more than %d of %d accounts", previous, n)
+		must.Eventually(t, time.Minute, what, func() bool {
+			indexed = f.countIndexedAccounts(t)
+			return indexed > previous
+		})
+	}
+}
+
+func (f *fixture) countIndexedAccounts(t *testing.T) int {
+	t.Helper()
+	_, body := f.Post("/fairlead.admin.v1.AdminService/ListApplicationHealth", "{}")
+	var response struct{ Status struct{ IndexedAccounts int } }
+	must.NoError(t, json.Unmarshal([]byte(body), &response))
+	return response.Status.IndexedAccounts
 }
 
 func TestInventoryPages(t *testing.T) {
@@ -49,7 +65,7 @@ func TestInventoryPages(t *testing.T) {
 	f.db.SeedCache(t, "polled", storefront("1.9.0", 2).Manifests()...)
 	f.db.SeedCache(t, "polled", workloads.Deployment{Name: "billing", Namespace: "finance", Pods: 1,
 		Images: []string{"billing:" + maliciousHTML}}.Manifests()...)
-	f.awaitIndex(5)
+	f.awaitIndex(t, 5)
 	podPath := "/console/resources/canary/shop/pod/" + canary.PodName(2)
 	b := f.startBrowser(f.createToken("viewer", ""))
 	step := func(name string, run func(t *testing.T)) {
@@ -155,9 +171,14 @@ func TestInventoryPages(t *testing.T) {
 		}
 	})
 	step("1,000 clusters are grouped", func(t *testing.T) {
-		f.copyCachedAccount("prod-us", "store", 993)
-		f.copyCachedAccount("polled", "legacy", 2)
-		f.awaitIndex(1000)
+		// An index that saw only some of the rows would pause for up to 30 seconds before it read the others.
+		tx, err := f.db.SQL.BeginTx(t.Context(), nil)
+		must.NoError(t, err)
+		copyCachedAccount(t, tx, "prod-us", "store", 993)
+		copyCachedAccount(t, tx, "polled", "legacy", 2)
+		must.NoError(t, tx.Commit())
+
+		f.awaitIndex(t, 1000)
 		b.open("/console/applications/storefront")
 		b.awaitText("#summary", "2.4.1 in 996 clusters, 1.9.0 in 3, 2.4.1 → 2.5.0 in 1")
 		b.awaitText("#versions", "983 more clusters")
@@ -169,15 +190,17 @@ func TestInventoryPages(t *testing.T) {
 }
 
 // copyCachedAccount copies the rows of an account's applications, workloads and pods to n new accounts.
-func (f *fixture) copyCachedAccount(account, prefix string, n int) {
-	f.t.Helper()
+func copyCachedAccount(t *testing.T, tx *sql.Tx, account, prefix string, n int) {
+	t.Helper()
 	names := make([]string, n)
 	for i := range names {
 		names[i] = fmt.Sprintf("SELECT '%s-%04d' AS name", prefix, i)
 	}
 	for _, kind := range []string{"deployment", "replicaSet", "pod", "applications"} {
-		f.db.Exec(f.t, fmt.Sprintf(`INSERT INTO cats_v1_%s (id, agent, body_hash, body, last_updated)
+		query := fmt.Sprintf(`INSERT INTO cats_v1_%s (id, agent, body_hash, body, last_updated)
  SELECT REPLACE(id, '%s', name), REPLACE(agent, '%[2]s', name), body_hash, body, last_updated
- FROM cats_v1_%[1]s, (%[3]s) AS names WHERE agent LIKE '%[2]s/%%'`, kind, account, strings.Join(names, " UNION ALL ")))
+ FROM cats_v1_%[1]s, (%[3]s) AS names WHERE agent LIKE '%[2]s/%%'`, kind, account, strings.Join(names, " UNION ALL "))
+		_, err := tx.ExecContext(t.Context(), query)
+		must.NoError(t, err)
 	}
 }

@@ -169,7 +169,7 @@ func TestTeamRoles_SeeOnlyTheirOwnAccounts(t *testing.T) {
 	sharedAgent := f.connectTeamAgent("shared-agent", "*", teamAccounts("mine-2"))
 	f.addTeam("mine")
 	f.freeze("*")
-	f.awaitIndex(1)
+	f.awaitIndex(t, 1)
 	users := map[string]teamUser{}
 	for name, token := range map[string]string{
 		"viewer":  f.createToken("team-viewer", "mine-*"),
@@ -196,7 +196,7 @@ func TestTeamRoles_SeeOnlyTheirOwnAccounts(t *testing.T) {
 	f.saveGroup(`{"name":"foreign-empty","accounts":["foreign-none-*"]}`)
 	f.addStoppedRollout("foreign-past", "mine-group", "mine-1", "foreign-1")
 	f.callAdmin("CreateToken", map[string]any{"accounts": []string{"mine-1", "foreign-1"}})
-	f.awaitIndex(2)
+	f.awaitIndex(t, 2)
 
 	// Equal responses prove that no count, total or page includes the other team.
 	for name, u := range users {
