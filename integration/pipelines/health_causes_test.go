@@ -221,10 +221,14 @@ func rerunGetsTheFullLimit(c *testCase) {
 	c.runToFailure(stage)
 	id := c.start(stage)
 	c.awaitDetails(id, "node affinity/selector")
-	status, err := c.readStatus(c.ctx, c.newClient(), c.clusters[c.members[0]].account, "deployment web")
-	if err != nil || !status.Failed.State {
-		c.t.Errorf("want a failed status outside the pipeline, got %+v: %v", status, err)
-	}
+	// A read that gets no events in time cannot rule out an autoscaler, so it does not report the failure.
+	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
+		status, err := c.readStatus(ctx, c.newClient(), c.clusters[c.members[0]].account, "deployment web")
+		if err == nil && !status.Failed.State {
+			return fmt.Errorf("want a failed status outside the pipeline, got %+v", status)
+		}
+		return err
+	}))
 	c.openGate(c.members...)
 	c.awaitStatus(id, orca.Succeeded)
 }
