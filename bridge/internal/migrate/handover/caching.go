@@ -30,7 +30,7 @@ func (s *Service) readCaching(ctx context.Context, name string) (*caching, error
 
 // compareCaching adds the global cache settings that the account's caching policy does not keep. If Clouddriver has
 // the defaults, any policy is the operator's own choice.
-func (c *Comparison) compareCaching(settings caching, declared *linkv1.Account) {
+func (c *Comparison) compareCaching(settings caching, builtIn, declared *linkv1.Account) {
 	global := settings.global
 	if global == nil {
 		c.warn("Clouddriver's kubernetes.cache settings were not compared; upgrade the plugin")
@@ -40,7 +40,7 @@ func (c *Comparison) compareCaching(settings caching, declared *linkv1.Account) 
 	fix := fmt.Sprintf("add %s to cache.policies in the bridge configuration, or merge it into the account's policy",
 		formatPolicy(*global))
 	before := &linkv1.CachePolicy{All: global.All, Kinds: global.Kinds, OmitKinds: global.OmitKinds}
-	if global.SelectsKinds() && !cacheSameKinds(before, settings.policy) {
+	if global.SelectsKinds() && !cacheSameKinds(builtIn, before, settings.policy) {
 		c.add(SubjectCache, "Clouddriver's kubernetes.cache settings select other kinds than the bridge's caching "+
 			"policy", fix)
 	}
@@ -67,14 +67,31 @@ func formatPolicy(global builtin.CacheSettings) string {
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-func cacheSameKinds(a, b *linkv1.CachePolicy) bool {
+// cacheSameKinds reports whether two policies select the same kinds for an account. A kind that the account's kinds or
+// omitKinds exclude is not cached with either policy.
+func cacheSameKinds(account *linkv1.Account, a, b *linkv1.CachePolicy) bool {
+	if listed := normalizeKinds(account.GetKinds()); len(listed) > 0 {
+		return slices.Equal(selectedAmong(listed, a), selectedAmong(listed, b))
+	}
 	if a.GetAll() != b.GetAll() {
 		return false
 	}
+
+	omitted := normalizeKinds(account.GetOmitKinds())
 	if a.GetAll() {
-		return slices.Equal(normalizeKinds(a.GetOmitKinds()), normalizeKinds(b.GetOmitKinds()))
+		return slices.Equal(without(normalizeKinds(a.GetOmitKinds()), omitted),
+			without(normalizeKinds(b.GetOmitKinds()), omitted))
 	}
-	return slices.Equal(selectedKinds(a), selectedKinds(b))
+	return slices.Equal(without(selectedKinds(a), omitted), without(selectedKinds(b), omitted))
+}
+
+// selectedAmong returns those of the normalized kinds that a policy selects.
+func selectedAmong(kinds []string, policy *linkv1.CachePolicy) []string {
+	if policy.GetAll() {
+		return without(kinds, normalizeKinds(policy.GetOmitKinds()))
+	}
+	unselected := without(kinds, selectedKinds(policy))
+	return without(kinds, unselected)
 }
 
 func selectedKinds(policy *linkv1.CachePolicy) []string {

@@ -104,7 +104,7 @@ func (p *comparer) compare(ctx context.Context, candidate Candidate) (c *Compari
 	c.Warnings = append(c.Warnings, p.warnings...)
 	c.addGaps(p.owner, p.records, declared)
 	if p.caching != nil {
-		c.compareCaching(*p.caching, declared)
+		c.compareCaching(*p.caching, p.account, declared)
 	}
 	if err := p.compareClusters(ctx, c, candidate, declared); err != nil {
 		c.add(SubjectUnchecked, err.Error(), retryFix)

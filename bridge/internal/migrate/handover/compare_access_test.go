@@ -184,9 +184,10 @@ func TestAccess_ReviewsOwnerInFewCalls(t *testing.T) {
 func TestCompareCaching_PrintsMatchingPolicy(t *testing.T) {
 	list := strings.Fields
 	for name, c := range map[string]struct {
-		global builtin.CacheSettings
-		policy *linkv1.CachePolicy
-		want   string
+		global  builtin.CacheSettings
+		policy  *linkv1.CachePolicy
+		builtIn *linkv1.Account
+		want    string
 	}{
 		"defaults":              {},
 		"defaults and a policy": {policy: &linkv1.CachePolicy{All: true}},
@@ -197,11 +198,21 @@ func TestCompareCaching_PrintsMatchingPolicy(t *testing.T) {
 			policy: &linkv1.CachePolicy{All: true}, want: `all: true, omitKinds: ["event"]}`},
 		"an omitted kind":  {global: builtin.CacheSettings{OmitKinds: list("pod")}, want: `omitKinds: ["pod"]}`},
 		"an uncached kind": {global: builtin.CacheSettings{OmitKinds: list("secret")}},
+		"all, but the account lists only default kinds": {global: builtin.CacheSettings{All: true},
+			builtIn: &linkv1.Account{Kinds: list("Pod deployment.apps")}},
+		"all, and the account lists another kind": {global: builtin.CacheSettings{All: true},
+			builtIn: &linkv1.Account{Kinds: list("pod configMap")}, want: "all: true}"},
+		"a listed kind is omitted": {global: builtin.CacheSettings{All: true, OmitKinds: list("pod")},
+			builtIn: &linkv1.Account{Kinds: list("pod")}, want: `omitKinds: ["pod"]}`},
+		"the account also omits the kind": {global: builtin.CacheSettings{OmitKinds: list("pod")},
+			builtIn: &linkv1.Account{OmitKinds: list("Pod")}},
+		"all, and the account also omits the kind": {global: builtin.CacheSettings{All: true, OmitKinds: list("event")},
+			policy: &linkv1.CachePolicy{All: true}, builtIn: &linkv1.Account{OmitKinds: list("event")}},
 		"Front50": {global: builtin.CacheSettings{ChecksApplications: true},
 			want: "onlySpinnakerManaged: true}"},
 	} {
 		got := &Comparison{}
-		got.compareCaching(caching{global: &c.global, policy: c.policy}, &linkv1.Account{})
+		got.compareCaching(caching{global: &c.global, policy: c.policy}, c.builtIn, &linkv1.Account{})
 		if got.IsBlocked() != (c.want != "") {
 			t.Errorf("%s: got %+v, want %q", name, got.Differences, c.want)
 		} else if got.IsBlocked() && !strings.Contains(got.Differences[0].Fix, c.want) {
@@ -210,7 +221,7 @@ func TestCompareCaching_PrintsMatchingPolicy(t *testing.T) {
 	}
 
 	oldPlugin := &Comparison{}
-	oldPlugin.compareCaching(caching{}, &linkv1.Account{})
+	oldPlugin.compareCaching(caching{}, nil, &linkv1.Account{})
 	if oldPlugin.IsBlocked() || len(oldPlugin.Warnings) != 1 {
 		t.Errorf("with a plugin of 0.6.0: got %+v, want only a warning", oldPlugin)
 	}
