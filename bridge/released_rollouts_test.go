@@ -51,6 +51,9 @@ func verifyRollouts(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install
 			&adminv1.SyncGroupResponse{})
 		checkVersion(t, clusters, added, "v1")
 
+		// A rollout's start is the pinned time minus its preflight, so v2 would appear to be newer than a slow v3.
+		d.Exec(t, `UPDATE fairlead_group_change SET began = began - 1800000, seen = seen - 1800000
+ WHERE grp = ? AND pipeline LIKE '%V2'`, s.group)
 		if c := deployVersion(t, b, s.group, "v3"); c.ExitCode != 0 {
 			t.Errorf("cannot deploy after the rollback: %+v", c)
 		}
