@@ -43,6 +43,11 @@ func Unexpected(b []byte, i int) error {
 // Limits bounds the values that SkipValue accepts. NameBytes counts the bytes between the quotes.
 type Limits struct{ Depth, NumberLength, NameBytes int }
 
+// DepthError returns an error that wraps ErrTooDeep and names the limit.
+func (l *Limits) DepthError() error {
+	return fmt.Errorf("%w; the limit is %d levels", ErrTooDeep, l.Depth)
+}
+
 // SkipValue skips whitespace and a value. depth is 1 for a value that is not inside another. A number at the end of b
 // counts as complete.
 func (l *Limits) SkipValue(b []byte, i, depth int) (int, error) {
@@ -70,7 +75,7 @@ func (l *Limits) SkipValue(b []byte, i, depth int) (int, error) {
 
 func (l *Limits) skipObject(b []byte, i, depth int) (int, error) {
 	if depth > l.Depth {
-		return i, ErrTooDeep
+		return i, l.DepthError()
 	}
 	if i = SkipSpace(b, i); Peek(b, i) == '}' {
 		return i + 1, nil
@@ -106,7 +111,7 @@ func (l *Limits) skipObject(b []byte, i, depth int) (int, error) {
 
 func (l *Limits) skipArray(b []byte, i, depth int) (int, error) {
 	if depth > l.Depth {
-		return i, ErrTooDeep
+		return i, l.DepthError()
 	}
 	if i = SkipSpace(b, i); Peek(b, i) == ']' {
 		return i + 1, nil

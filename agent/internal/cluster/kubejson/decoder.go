@@ -200,7 +200,7 @@ func (d *decoder) decodeValue(depth int, mask *cachefields.Mask) any {
 	switch c := d.input[d.pos]; c {
 	case '{', '[':
 		if depth > maxDepth {
-			d.fail(ErrTooDeep)
+			d.fail(objectLimits.DepthError())
 			return nil
 		}
 		d.pos++

@@ -2,6 +2,7 @@ package kubejson
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -74,6 +75,19 @@ func TestDecoder_MatchesClientGo(t *testing.T) {
 	for _, depth := range []int{maxDepth - 1, maxDepth, maxDepth + 1} {
 		assertMatchesClientGo(t, `{"a":`+strings.Repeat(`[`, depth-1)+strings.Repeat(`]`, depth-1)+`}`)
 		assertMatchesClientGo(t, strings.Repeat(`{"a":`, depth)+"1"+strings.Repeat(`}`, depth))
+	}
+}
+
+func TestErrTooDeep_NamesTheLimit(t *testing.T) {
+	for _, nested := range []string{`{"a":`, `[`} {
+		text := []byte(`{"a":` + strings.Repeat(nested, maxDepth))
+		_, decodeErr := decodeObject(text, all)
+		_, skipErr := objectLimits.SkipValue(text, 0, 1)
+		for _, err := range []error{decodeErr, skipErr} {
+			if !errors.Is(err, ErrTooDeep) || !strings.Contains(err.Error(), fmt.Sprint(maxDepth)) {
+				t.Errorf("nested %s: got %v, want ErrTooDeep with the limit", nested, err)
+			}
+		}
 	}
 }
 
