@@ -36,6 +36,8 @@ type limitedAccount struct {
 	allowed, denied string
 	// warning is in the plan, and approve is what the move needs in addition to the cache settings.
 	warning, approve string
+	// excludesCronJobs is true if the account's kinds lack the kind that Clouddriver's cache settings omit.
+	excludesCronJobs bool
 }
 
 func limitedAccounts() []limitedAccount {
@@ -43,7 +45,7 @@ func limitedAccounts() []limitedAccount {
 	return []limitedAccount{
 		{name: "team", allowed: "deploy Cactus in shop", denied: "read Secret in billing", warning: `"gone"`,
 			settings: object{"namespaces": []string{"shop", "gone"}, "customResources": cacti,
-				"kinds": []string{"deployment", "pod"}}, approve: ",namespaces"},
+				"kinds": []string{"deployment", "pod"}}, approve: ",namespaces", excludesCronJobs: true},
 		{name: "editor", allowed: "run Job in shop", denied: "deploy Cactus in shop",
 			settings: object{"namespaces": []string{"shop"}}},
 		{name: "reader", allowed: "read ConfigMap in billing", denied: "read Secret in shop", settings: object{}},
@@ -147,8 +149,9 @@ func (f *accessFixture) testMove(ctx context.Context, a limitedAccount) {
 	}
 	adopt := "adopt --accounts " + a.name + " --approve cache" + a.approve
 	f.runCLI(ctx, 0, adopt)
-	if out := f.runCLI(ctx, 6, "adopt --accounts "+a.name); !strings.Contains(out, `omitKinds: ["cronJob"]`) {
-		t.Errorf("%s: the plan lacks the caching policy", a.name)
+	hasPolicy := strings.Contains(f.runCLI(ctx, 6, "adopt --accounts "+a.name), `omitKinds: ["cronJob"]`)
+	if wantPolicy := !a.excludesCronJobs; hasPolicy != wantPolicy {
+		t.Errorf("%s: the plan has the caching policy: %t, want %t", a.name, hasPolicy, wantPolicy)
 	}
 
 	f.join(ctx, a.name, "--rbac deploy")
