@@ -20,13 +20,17 @@ import (
 	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
+// problemTimeout exceeds the minute that an agent must stay connected to count as stable again. On a slow machine, the
+// test's restarts cause outages that are long enough to make it unstable.
+const problemTimeout = 90 * time.Second
+
 // awaitProblem waits until every bridge reports the account with a state, a code and a first fix that contains advice.
 func (s *fixture) awaitProblem(account, state string, code reasoncode.Code, advice string) {
 	s.t.Helper()
 	for _, bridge := range s.Bridges {
 		client, err := bridge.AdminClient()
 		must.NoError(s.t, err)
-		must.NoError(s.t, testenv.Wait(must.Context(s.t, time.Minute), func(ctx context.Context) error {
+		must.NoError(s.t, testenv.Wait(must.Context(s.t, problemTimeout), func(ctx context.Context) error {
 			got, err := client.GetAccount(ctx, connect.NewRequest(&adminv1.GetAccountRequest{Name: account}))
 			if err != nil {
 				return err
