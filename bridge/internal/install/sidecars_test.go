@@ -1,6 +1,7 @@
 package install
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +11,16 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/install/detect"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
+
+// sidecarWaitCanceler is a log that ends the wait for the bridges as soon as it begins.
+type sidecarWaitCanceler struct{ cancel context.CancelFunc }
+
+func (c sidecarWaitCanceler) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "Waiting for the bridges") {
+		c.cancel()
+	}
+	return len(line), nil
+}
 
 func TestApply_FailsUnlessEverySidecarHasStarted(t *testing.T) {
 	const starting = `{"problems": ["no database"], "findings": [{"check": "bridge-started"}]}`
@@ -27,7 +38,9 @@ func TestApply_FailsUnlessEverySidecarHasStarted(t *testing.T) {
 		a := applier{out.Result, "fairlead", io.Discard}
 		expectContains(t, fmt.Sprint(a.checkSidecars(t.Context())), want)
 		if want != "<nil>" {
-			err := out.Apply(must.Context(t, time.Second), "fairlead", io.Discard)
+			ctx, cancel := context.WithCancel(t.Context())
+			err := out.Apply(ctx, "fairlead", sidecarWaitCanceler{cancel})
+			cancel()
 			expectContains(t, fmt.Sprint(err), "the installation is incomplete")
 		}
 	}
