@@ -9,7 +9,7 @@ import (
 )
 
 // Version is the next release. This is the only place that defines it. Programs and artifacts use a Build instead.
-const Version = "0.7.0"
+const Version = "0.8.0"
 
 // GitTag is the tag that makes a commit the release.
 const GitTag = "v" + Version
