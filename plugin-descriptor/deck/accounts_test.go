@@ -68,6 +68,7 @@ func TestDetails_ReplaceStatusOnlyOfPlaceholder(t *testing.T) {
 		b.do(`render(h("p", {className: "band-warning"}, "Unavailable"), h("p", {className: "band-active"}));
 			core.ManifestReader.getManifest("disconnected.fairlead.io/v1")`)
 		b.wantNoText("Unavailable")
+		b.wantReadable()
 		b.do(`core.ManifestReader.getManifest(new Promise((resolve) => { window.respond = resolve }));
 			core.ManifestReader.getManifest("apps/v1")`)
 		b.do(`respond("disconnected.fairlead.io/v1")`)

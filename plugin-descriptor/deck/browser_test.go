@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,11 @@ import (
 
 const browserTimeout = 2 * time.Minute
 
+type reactVersion struct{ name, packageSuffix string }
+
+// reactVersions returns the major versions of React in supported Decks.
+func reactVersions() []reactVersion { return []reactVersion{{"17", ""}, {"16", "-16"}} }
+
 // browser is a Chromium tab with the fake Deck of testdata/fake-deck.js, whose variables the tests' scripts use.
 type browser struct {
 	*testing.T
@@ -33,7 +39,15 @@ func startBrowser(t *testing.T) browser {
 	t.Helper()
 	mux := http.NewServeMux()
 	mux.Handle("/", http.FileServer(http.Dir("testdata")))
-	mux.Handle("/node_modules/", http.StripPrefix("/node_modules", http.FileServer(http.Dir(testenv.NodeModules(t)))))
+	modules := testenv.NodeModules(t)
+	serveDirectory := func(path, dir string) { mux.Handle(path, http.StripPrefix(path, http.FileServer(http.Dir(dir)))) }
+	serveDirectory("/node_modules/", modules)
+	for _, react := range reactVersions() {
+		serveDirectory("/"+react.name+"/", "testdata")
+		for _, library := range []string{"react", "react-dom"} {
+			serveDirectory("/"+react.name+"/"+library+"/", filepath.Join(modules, library+react.packageSuffix, "umd"))
+		}
+	}
 	mux.HandleFunc("/index.js", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/javascript")
 		_, _ = w.Write(deck.Script())
@@ -44,20 +58,23 @@ func startBrowser(t *testing.T) browser {
 	return browser{t, chromium.Start(t), server.URL}
 }
 
-// test runs a subtest on a new page with the plugin loaded. It fails if the page logs an error.
+// test runs a subtest for each version of React, on a new page with the plugin loaded. It fails if the page logs an error.
 func (b browser) test(name string, run func(browser)) { b.testWithSetup(name, "", run) }
 
 // testWithSetup is like test, but runs a script before the plugin loads.
 func (b browser) testWithSetup(name, setup string, run func(browser)) {
-	b.Run(name, func(t *testing.T) {
-		tab, cancel := context.WithTimeout(b.tab, browserTimeout)
-		defer cancel()
-		b := browser{t, tab, b.url}
-		must.NoError(t, chromedp.Do(tab, chromedp.Navigate(b.url)))
-		b.do(setup + `; await (await import("/index.js")).plugin.initialize()`)
-		run(b)
-		b.wantValue("errors", "")
-	})
+	for _, react := range reactVersions() {
+		b.Run(name+"/React "+react.name, func(t *testing.T) {
+			tab, cancel := context.WithTimeout(b.tab, browserTimeout)
+			defer cancel()
+			b := browser{t, tab, b.url}
+			must.NoError(t, chromedp.Do(tab, chromedp.Navigate(b.url+"/"+react.name+"/")))
+			b.wantValue("parseInt(ReactDOM.version)", react.name)
+			b.do(setup + `; await (await import("/index.js")).plugin.initialize()`)
+			run(b)
+			b.wantValue("errors", "")
+		})
+	}
 }
 
 // evaluate returns the value of an expression or promise as a string.
@@ -103,9 +120,10 @@ func (b browser) text() string {
 	return strings.Join(strings.Fields(b.evaluate("document.body.innerText")), " ")
 }
 
-// wantText checks that the page shows the texts in this order.
+// wantText checks that the page shows the texts in this order, and that it is readable.
 func (b browser) wantText(texts ...string) {
 	b.Helper()
+	b.wantReadable()
 	rest := b.text()
 	for _, text := range texts {
 		var found bool
@@ -143,6 +161,14 @@ func (b browser) wantRequests(period time.Duration, count int) {
 	b.do("requests.length = 0")
 	b.advanceClock(period)
 	b.wantValue("requests.length", count)
+}
+
+// wantReadable checks the contrast of the plugin's colors in each of Deck's themes.
+func (b browser) wantReadable() {
+	b.Helper()
+	if problems := b.evaluate("findLowContrast()"); problems != "" {
+		b.Errorf("the contrast is too low:\n%s", problems)
+	}
 }
 
 // wantAccessible runs axe-core, and checks that the content fits Deck's narrowest panel.
