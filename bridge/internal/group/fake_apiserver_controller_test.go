@@ -20,7 +20,7 @@ const (
 )
 
 func (s *fakeAPIServer) reconcile(stored *unstructured.Unstructured) {
-	if stored.GetKind() == "HorizontalPodAutoscaler" {
+	if !hasPods(stored) {
 		return
 	}
 	o := stored.DeepCopy()

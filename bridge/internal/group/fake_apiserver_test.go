@@ -91,7 +91,7 @@ func (s *fakeAPIServer) list(kind, selector string) (list []*unstructured.Unstru
 func (s *fakeAPIServer) write(o *unstructured.Unstructured, manager string) *unstructured.Unstructured {
 	key := storageKey(o.GetKind(), o.GetName())
 	live := s.objects[key]
-	if o.GetKind() != "HorizontalPodAutoscaler" && getNested(o, "spec", "replicas") == nil {
+	if hasPods(o) && getNested(o, "spec", "replicas") == nil {
 		setNested(o, int64(1), "spec", "replicas")
 	}
 	if live != nil && reflect.DeepEqual(live, o) {
@@ -108,6 +108,8 @@ func (s *fakeAPIServer) write(o *unstructured.Unstructured, manager string) *uns
 	s.reconcile(o)
 	return s.objects[key]
 }
+
+func hasPods(o *unstructured.Unstructured) bool { return getNested(o, "spec", "template") != nil }
 
 func changesGeneration(live, o *unstructured.Unstructured) bool {
 	if o.GetKind() == "Deployment" && !maps.Equal(live.GetAnnotations(), o.GetAnnotations()) {

@@ -1,6 +1,7 @@
 package stagetest
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
 	"errors"
@@ -160,9 +161,16 @@ func (t *task) addPlan(member string, p memberPlan) {
 	}
 	for _, c := range p.commands {
 		plan.Commands = append(plan.Commands, uint32(len(t.request.GetCommands())))
-		t.request.Commands = append(t.request.Commands, c)
+		t.request.Commands = append(t.request.Commands, withProvenance(c, t.request.GetExecution()))
 	}
 	t.request.Plans = append(t.request.Plans, plan)
+}
+
+// withProvenance returns a command whose manifest, if it has one, names the execution that deploys it.
+func withProvenance(c *command, execution string) *command {
+	const start = `"annotations":{`
+	annotated := start + `"provenance.spinnaker.io/execution-id":"` + execution + `",`
+	return &command{Arguments: c.GetArguments(), Stdin: bytes.Replace(c.GetStdin(), []byte(start), []byte(annotated), 1)}
 }
 
 func (t *task) planner(member string) planner {

@@ -97,19 +97,17 @@ func (s *SharedDecoder) fullHash(o Object, content map[string]any) string {
 	if shared := s.findObject(metadata["annotations"]); shared != nil {
 		annotations = shared.encodedAnnotations()
 	} else {
-		annotations = withoutControllerAnnotations(metadata.NestedObject("annotations"))
+		annotations = hashedAnnotations(metadata.NestedObject("annotations"))
 	}
 	return HashJSON([]any{content, o.Labels(), annotations, metadata["finalizers"]})
 }
 
-// withoutControllerAnnotations omits the annotations that the Deployment controller updates after a change.
-func withoutControllerAnnotations(all map[string]any) map[string]any {
-	annotations := map[string]any{}
-	for name, value := range all {
-		if !strings.HasPrefix(name, "deployment.kubernetes.io/") {
-			annotations[name] = value
-		}
-	}
+// hashedAnnotations omits the provenance, and the annotations that the Deployment controller updates after a change.
+func hashedAnnotations(all map[string]any) map[string]any {
+	annotations := withoutProvenance(all)
+	maps.DeleteFunc(annotations, func(name string, _ any) bool {
+		return strings.HasPrefix(name, "deployment.kubernetes.io/")
+	})
 	return annotations
 }
 

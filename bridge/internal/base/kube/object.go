@@ -18,6 +18,8 @@ import (
 const (
 	// LastAppliedAnnotation is where kubectl keeps the manifest that it applied.
 	LastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
+	// ChangeCauseAnnotation is where kubectl records the command line of a change, such as that of a Patch stage.
+	ChangeCauseAnnotation = "kubernetes.io/change-cause"
 	// ApplicationAnnotation names the Spinnaker application of an object.
 	ApplicationAnnotation = "moniker.spinnaker.io/application"
 

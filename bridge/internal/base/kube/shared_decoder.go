@@ -101,7 +101,7 @@ func (s *SharedDecoder) add(text []byte) {
 	v.object, _ = Decode(text) // Decode the text again, so that the object contains no other shared value.
 	v.encoded = sync.OnceValue(func() encodedJSON { return appendJSON(nil, v.object) })
 	v.encodedAnnotations = sync.OnceValue(func() encodedJSON {
-		return appendJSON(nil, withoutControllerAnnotations(v.object))
+		return appendJSON(nil, hashedAnnotations(v.object))
 	})
 	s.values = append(s.values, v)
 }

@@ -79,7 +79,7 @@ func patchableFields(o kube.Object) []any {
 	metadata := o.NestedObject("metadata")
 	annotations := maps.Clone(metadata.NestedObject("annotations"))
 	maps.DeleteFunc(annotations, func(name string, _ any) bool {
-		return name == "kubernetes.io/change-cause" || kube.IsStatusAnnotation(name)
+		return name == kube.ChangeCauseAnnotation || kube.IsStatusAnnotation(name)
 	})
 	return []any{map[string]any(o.Content()), map[string]any(annotations), metadata["labels"], metadata["finalizers"],
 		metadata["ownerReferences"]}

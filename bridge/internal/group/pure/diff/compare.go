@@ -204,7 +204,8 @@ func (w *walker) compareByKey(p path, key string, before, after []any) {
 	}
 }
 
-// isIgnored reports whether a field identifies the object or is maintained by Kubernetes, kubectl or the bridge.
+// isIgnored reports whether a field identifies the object, is provenance, or is maintained by Kubernetes, kubectl or
+// the bridge.
 func isIgnored(p path) bool {
 	switch name := p[len(p)-1].name; {
 	case len(p) == 1:
@@ -212,8 +213,8 @@ func isIgnored(p path) bool {
 	case len(p) == 2 && p.hasPrefix("metadata"):
 		return name != "labels" && name != "annotations" && name != "finalizers" && name != "ownerReferences"
 	case len(p) == 3 && p.hasPrefix("metadata", "annotations"):
-		return name == kube.LastAppliedAnnotation || name == "kubernetes.io/change-cause" ||
-			kube.IsStatusAnnotation(name) || name == substitution.PositionsAnnotation
+		return name == kube.LastAppliedAnnotation || name == kube.ChangeCauseAnnotation ||
+			kube.IsStatusAnnotation(name) || kube.IsProvenanceAnnotation(name) || name == substitution.PositionsAnnotation
 	}
 	return false
 }

@@ -323,6 +323,10 @@ func (c Change) decideCreation(action Action) Decision {
 
 // decideUpdated decides about an object that the rollout changed in place.
 func (c Change) decideUpdated(live kube.Object) Decision {
+	if c.Intent.Manifest != nil && hasSameLastApplied(c.after, live) {
+		// A rerun may have replaced the rollout's provenance and last applied manifest. Restore those too.
+		c.after = c.after.WithProvenanceOf(live)
+	}
 	before, after, current := restorableFields(c.before), restorableFields(c.after), restorableFields(live)
 	target, conflicts := diff.Revert(c.manifest(), before, after, live)
 	target = restorableFields(target)
@@ -334,7 +338,7 @@ func (c Change) decideUpdated(live kube.Object) Decision {
 		return skipEdited(conflicts.Summary())
 	case scaledByOthers && c.Intent.Manifest == nil && equal(before.ComparableContent(), after.ComparableContent()):
 		return skipEdited("replicas")
-	case equal(map[string]any(target), map[string]any(current)):
+	case hasSameFields(target, current):
 		d.Action = NoAction
 	case !c.Intent.OnlyScales() && !c.Intent.Restarts && !c.Intent.IsTrafficPatch && c.findEdits(live) != "":
 		return skipEdited(c.findEdits(live)) // Restoring the rest would produce a version that nobody has deployed.

@@ -119,6 +119,25 @@ func TestDecide_ChoosesActionFromThreeVersions(t *testing.T) {
 	}
 }
 
+// Without a last applied manifest, only the annotations themselves have the provenance.
+func TestDecide_RestoresProvenanceOnlyWithAChange(t *testing.T) {
+	const annotation = "provenance.spinnaker.io/execution-id"
+	release := func(image, execution string) string {
+		return object("Deployment", "1", fmt.Sprintf(`"annotations":{%q:%q}`, annotation, execution),
+			fmt.Sprintf(`"spec":{"template":{"image":%q}}`, image))
+	}
+	intent := Intent{Manifest: []byte(release("2", "B")), IsServerSide: true}
+	change := newChange(release("1", "A"), release("2", "B"), intent)
+
+	if d := change.Decide(decode([]byte(release("2", "C"))), false); d.Action != Update ||
+		d.Target.Annotation(annotation) != "A" {
+		t.Errorf("after a rerun, got %+v", d)
+	}
+	if d := change.Decide(decode([]byte(release("1", "C"))), false); d.Action != NoAction || d.State != Restored {
+		t.Errorf("after a deploy of the earlier release, got %+v", d)
+	}
+}
+
 func TestUses_MatchesKindAndName(t *testing.T) {
 	settings := decode([]byte(object("ConfigMap", "7", "", "")))
 	for other, want := range map[string]bool{

@@ -70,8 +70,18 @@ func restorableFields(o kube.Object) kube.Object {
 
 func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
 
+// hasSameFields reports whether two objects differ at most in who has changed them, and with which command. A rollback
+// restores that record together with a change, but it is no change by itself.
+func hasSameFields(a, b kube.Object) bool {
+	compared := func(o kube.Object) kube.Object {
+		return withAnnotationOf(restorableFields(o).WithoutProvenance(), nil, kube.ChangeCauseAnnotation)
+	}
+	return equal(compared(a), compared(b))
+}
+
 func hasSameLastApplied(a, b kube.Object) bool {
-	return a.Annotation(kube.LastAppliedAnnotation) == b.Annotation(kube.LastAppliedAnnotation)
+	return a.WithoutProvenance().Annotation(kube.LastAppliedAnnotation) ==
+		b.WithoutProvenance().Annotation(kube.LastAppliedAnnotation)
 }
 
 // hasSameContent reports whether a live object is a copy of a stored object that nobody has edited or applied since.
@@ -105,12 +115,12 @@ func (c Change) findEdits(live kube.Object) string {
 	return ""
 }
 
-// IsSameObject reports whether a and b are both nil, or have the same UID and the same restorable fields.
+// IsSameObject reports whether a and b are both nil, or have the same UID and no difference that is a change.
 func IsSameObject(a, b kube.Object) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}
-	return a.UID() == b.UID() && equal(restorableFields(a), restorableFields(b))
+	return a.UID() == b.UID() && hasSameFields(a, b)
 }
 
 // mergePatch returns the JSON merge patch (RFC 7386) that turns from into to.

@@ -13,10 +13,7 @@ import (
 
 // This file determines from the live object what a rollout did, if the result of its step was lost.
 
-const (
-	changeCauseAnnotation = "kubernetes.io/change-cause"
-	restartedAtAnnotation = "kubectl.kubernetes.io/restartedAt"
-)
+const restartedAtAnnotation = "kubectl.kubernetes.io/restartedAt"
 
 // inferAfter returns the object as the rollout would have left it. It reports false if the live object does not show
 // that. The result has no field that someone else has set, so that a rollback does not revert such a field.
@@ -44,7 +41,7 @@ func (c Change) inferAfter(live kube.Object) (after kube.Object, ok bool) {
 	if in.Replicas != nil {
 		after = after.WithReplicas(int64(*in.Replicas))
 	}
-	return withAnnotationOf(after, live, changeCauseAnnotation), true
+	return withAnnotationOf(after, live, kube.ChangeCauseAnnotation), true
 }
 
 // inferApplied infers the result of an apply, a create or a replace.
