@@ -30,10 +30,7 @@ final class PollTracker {
 
   /** Returns the listener for Clouddriver's scheduler. The parameters after the agent differ between releases. */
   ExecutionInstrumentation createListener() {
-    return Proxies.wrap(ExecutionInstrumentation.class, (method, arguments) -> {
-      if (method.getDeclaringClass() == Object.class) {
-        return method.invoke(this, arguments);
-      }
+    return Proxies.implement(ExecutionInstrumentation.class, (method, arguments) -> {
       if (arguments != null && arguments[0] instanceof Agent) {
         record(method.getName(), (Agent) arguments[0]);
       }

@@ -1,9 +1,7 @@
 package io.fairlead.clouddriver.core.base;
 
-import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
-import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -65,27 +63,15 @@ public final class HealthIndicators {
     }
   }
 
+  /** The indicator's only abstract method is health(). Spring Boot's default methods remove the details. */
   private static Object createIndicator(Class<?> indicator, Class<?> health, Supplier<HealthReport> report) {
-    InvocationHandler handler = (proxy, method, arguments) -> {
-      switch (method.getName()) {
-        case "equals":
-          return proxy == arguments[0];
-        case "hashCode":
-          return System.identityHashCode(proxy);
-        case "toString":
-          return "Fairlead health indicator";
-        default: // The only parameter of the indicator's methods is includeDetails.
-          return toHealth(health, report.get(), arguments == null || Boolean.TRUE.equals(arguments[0]));
-      }
-    };
-    return Proxy.newProxyInstance(indicator.getClassLoader(), new Class<?>[] {indicator}, handler);
+    return Proxies.implement(indicator, (method, arguments) -> toHealth(health, report.get()));
   }
 
-  private static Object toHealth(Class<?> health, HealthReport report, boolean includeDetails)
-      throws ReflectiveOperationException {
+  private static Object toHealth(Class<?> health, HealthReport report) throws ReflectiveOperationException {
     Object builder = health.getMethod(report.up ? "up" : "unknown").invoke(null);
     Method withDetails = builder.getClass().getMethod("withDetails", Map.class);
-    withDetails.invoke(builder, includeDetails ? report.details : Map.of());
+    withDetails.invoke(builder, report.details);
     return builder.getClass().getMethod("build").invoke(builder);
   }
 }

@@ -10,11 +10,10 @@ import com.netflix.spinnaker.cats.provider.Provider;
 import com.netflix.spinnaker.cats.provider.ProviderCache;
 import com.netflix.spinnaker.cats.provider.ProviderRegistry;
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import java.io.IOException;
-import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
-import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.Map;
@@ -22,7 +21,6 @@ import java.util.Set;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.core.env.Environment;
-import org.springframework.util.ClassUtils;
 
 /**
  * Protects the bridge's cache rows from Clouddriver's SqlUnknownAgentCleanupAgent, which deletes, by ID alone, rows
@@ -80,21 +78,15 @@ public final class CleanupGuard implements Provider {
 
   /** Returns a proxy for the cleanup bean. */
   public Object wrap(Object cleanup) {
-    Class<?>[] interfaces = ClassUtils.getAllInterfaces(cleanup);
     log.info("Fairlead: protecting agent accounts' cache rows from {}", cleanup.getClass().getSimpleName());
-    return Proxy.newProxyInstance(cleanup.getClass().getClassLoader(), interfaces, (proxy, method, arguments) ->
+    return Proxies.wrapAll(cleanup, (method, arguments) ->
         method.getName().equals("run") && method.getParameterCount() == 0
-            ? runGuarded(() -> invoke(cleanup, method, arguments))
-            : invoke(cleanup, method, arguments));
+            ? runGuarded(cleanup, method) : method.invoke(cleanup, arguments));
   }
 
-  private interface Invocation {
-    Object proceed() throws Throwable;
-  }
-
-  private Object runGuarded(Invocation invocation) throws Throwable {
+  private Object runGuarded(Object cleanup, Method run) throws ReflectiveOperationException {
     try (BridgeClient.Stream hold = holdNewAccounts()) {
-      return hold == null ? null : invocation.proceed();
+      return hold == null ? null : run.invoke(cleanup);
     } finally {
       placeholders.remove();
     }
@@ -120,14 +112,6 @@ public final class CleanupGuard implements Provider {
         hold.close();
       }
       return null;
-    }
-  }
-
-  private static Object invoke(Object target, Method method, Object[] arguments) throws Throwable {
-    try {
-      return method.invoke(target, arguments);
-    } catch (InvocationTargetException e) {
-      throw e.getCause();
     }
   }
 

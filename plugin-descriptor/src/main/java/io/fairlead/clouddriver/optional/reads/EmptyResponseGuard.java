@@ -56,15 +56,14 @@ final class EmptyResponseGuard {
   /** Adds the guard to Spring's RequestMappingHandlerAdapter, before that bean is initialized. */
   static void install(Object adapter) throws ReflectiveOperationException {
     Class<?> adviceType = ClassUtils.forName(Clouddriver.RESPONSE_ADVICE, adapter.getClass().getClassLoader());
-    Object guard = new Object();
-    Object advice = Proxies.wrap(adviceType, (method, arguments) -> {
+    Object advice = Proxies.implement(adviceType, (method, arguments) -> {
       switch (method.getName()) {
         case "supports":
           return true;
         case "beforeBodyWrite":
           return check(arguments[0]);
         default:
-          return method.invoke(guard, arguments);
+          throw new UnsupportedOperationException("the plugin does not implement " + method);
       }
     });
     Reflection.call(adapter, "setResponseBodyAdvice", List.of(advice)); // The setter appends.
