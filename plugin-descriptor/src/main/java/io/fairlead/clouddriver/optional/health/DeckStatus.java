@@ -44,7 +44,8 @@ public final class DeckStatus {
     boolean pending = ManifestStatus.apply(manifest, health);
     ((List<Object>) Reflection.call(manifest, "getEvents")).addAll(0, events);
     if (health.notices.size() > 0) {
-      Reflection.call(status, "unavailable", DisplayText.format(health.notices.get(0).path("message").asText()));
+      String notice = health.notices.get(0).path("message").asText();
+      Reflection.call(status, "unavailable", DisplayText.formatWithSeparators(notice));
     }
     setApplication(manifest, health.applicationRow);
     return pending;

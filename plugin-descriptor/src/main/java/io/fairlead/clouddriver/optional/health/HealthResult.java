@@ -41,8 +41,8 @@ final class HealthResult {
     text.append(reason);
     if (logLines.size() > 0) {
       text.append("\nContainer log:");
-      logLines.forEach(line -> text.append('\n').append(line.asText()));
+      logLines.forEach(entry -> entry.asText().lines().forEach(line -> text.append("\n ").append(line)));
     }
-    return DisplayText.format(text.toString()) + RolloutLink.format(rollout);
+    return DisplayText.formatWithSeparators(text.toString()) + RolloutLink.formatAsItem(rollout);
   }
 }

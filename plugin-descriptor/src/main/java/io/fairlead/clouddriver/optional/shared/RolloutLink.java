@@ -21,4 +21,16 @@ public final class RolloutLink {
     return PLAIN_URL.matcher(url).matches() ? "\n\n[Open rollout " + id + " in the Fairlead console](" + url + ")"
         : "\n\nFor details, run " + DisplayText.formatCode(link.path("command").asText());
   }
+
+  /** Like {@link #format}, but returns the last item of a status message, which may be shown as plain text. */
+  public static String formatAsItem(JsonNode link) {
+    String id = link.path("id").asText(), url = link.path("url").asText();
+    if (!PLAIN_ID.matcher(id).matches()) {
+      return "";
+    }
+    if (PLAIN_URL.matcher(url).matches()) {
+      return DisplayText.NEXT_ITEM + "Open rollout " + id + " in the Fairlead console: <" + url + ">";
+    }
+    return DisplayText.NEXT_ITEM + "For details, run: " + DisplayText.formatInline(link.path("command").asText());
+  }
 }

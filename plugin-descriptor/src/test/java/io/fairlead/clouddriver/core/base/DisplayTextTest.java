@@ -9,7 +9,8 @@ class DisplayTextTest {
   @Test
   void leavesOrdinaryTextUnchanged() {
     for (String line : List.of("pod web-1, container app: cannot pull image \"example.com/app:v1\"",
-        "3 pods: key DB_HOST not found (retrying)", "0/3 nodes are available", "")) {
+        "3 pods: key DB_HOST not found (retrying)", "0/3 nodes are available", "",
+        "containers [web db] -> 1 < 2 && 3 > 2")) {
       assertEquals(line, DisplayText.format(line));
     }
   }
@@ -17,7 +18,7 @@ class DisplayTextTest {
   @Test
   void turnsLinesWithMarkupIntoCodeSpans() {
     for (String line : List.of("see <img src=x>", "see ![a](b)", "a *b* c", "a _b_ c", "# title", "- item", "1. item",
-        "===", "~~~", "a &lt; b", "path\\")) {
+        "===", "~~~", "a &lt; b", "a &#60; b", "path\\", "[a]: b", "a <1@example.com>", "a <!-- b", "a](b)")) {
       assertEquals("`" + line + "`", DisplayText.format(line));
     }
   }
@@ -26,6 +27,11 @@ class DisplayTextTest {
   void keepsTextInsideItsCodeSpan() {
     assertEquals("`' <b> '''`", DisplayText.format("` <b> ```"));
     assertEquals("a  \n`<b>`  \nc d", DisplayText.format("a\r\n\n    <b>\rc\u001bd"));
+  }
+
+  @Test
+  void separatesLinesOfAStatus() {
+    assertEquals("`# a`  \n• # b  \n| # c  \n| `<d>`", DisplayText.formatWithSeparators("\n# a\n# b\n \n # c\n <d>"));
   }
 
   @Test

@@ -220,20 +220,37 @@ class StatusInterceptorTest {
     assertEquals("unstable: Waiting", manifestStatus("unstable", null));
     assertEquals("stable", manifestStatus("stable", REASON));
     assertEquals("stable", manifestStatus("stable", "{'state':'STATE_OF_A_LATER_RELEASE'}"));
-    assertEquals("unstable: Waiting  \ncrash loop", manifestStatus("unstable", REASON));
+    assertEquals("unstable: Waiting  \n• crash loop", manifestStatus("unstable", REASON));
     assertEquals("unstable: Waiting for pods", manifestStatus("unstable", "{'reason':'Waiting for pods'}"));
-    assertEquals("stable; failed: Deadline exceeded  \ncrash loop", manifestStatus("failed", REASON));
+    assertEquals("stable; failed: Deadline exceeded  \n• crash loop", manifestStatus("failed", REASON));
     assertEquals("unstable: not ready", manifestStatus("stable", PROGRESSING));
-    assertEquals("unstable: not ready; failed: Deadline exceeded  \nnot ready", manifestStatus("failed", PROGRESSING));
+    assertEquals("unstable: not ready; failed: Deadline exceeded  \n• not ready", manifestStatus("failed", PROGRESSING));
     assertEquals("unstable: crash loop; failed: crash loop", manifestStatus("stable", FAILED));
-    assertEquals("unstable: Waiting  \ncrash loop; failed: crash loop", manifestStatus("unstable", FAILED));
+    assertEquals("unstable: Waiting  \n• crash loop; failed: crash loop", manifestStatus("unstable", FAILED));
     assertEquals(Set.of("0"), Set.copyOf(holds()), "reads without an execution ID are never held");
   }
 
   @Test
   void addsLogLinesAsText() throws Throwable {
-    assertEquals("unstable: Waiting  \ncrash loop  \nContainer log:  \nstarting  \n`<b>$ {x}`",
+    assertEquals("unstable: Waiting  \n• crash loop  \n• Container log:  \n| starting  \n| `<b>$ {x}`",
         manifestStatus("unstable", "{'reason':'crash loop','logLines':['starting','<b>${x}']}"));
+  }
+
+  /** From 2026.4 on, Orca joins the lines of a failed status, and Deck shows the result as plain text. */
+  @Test
+  void failureIsReadableAsOneLineOfPlainText() throws Throwable {
+    String health = "{'state':'STATE_FAILED','reason':'a: containers [web] -> crash loop\\nb: no node',"
+        + "'logLines':['[ERROR] a < b && c','- exit 1\\nbye'],'rollout':{'id':'1f',%s}}";
+    String causes = "a: containers [web] -> crash loop • b: no node • Container log: | [ERROR] a < b && c | - exit 1 "
+        + "| bye • ";
+    assertEquals(causes + "Open rollout 1f in the Fairlead console: <https://example.com/1f>",
+        joinedFailure(String.format(health, "'url':'https://example.com/1f'")));
+    assertEquals(causes + "For details, run: fairlead group status shops --rollout 1f",
+        joinedFailure(String.format(health, "'command':'fairlead group status shops --rollout 1f'")));
+  }
+
+  private String joinedFailure(String health) throws Throwable {
+    return manifestStatus("stable", health).split("; failed: ")[1].replaceAll("\\s+", " ");
   }
 
   @Test
@@ -244,8 +261,8 @@ class StatusInterceptorTest {
     assertEquals("Running, null, not ready", jobStatus("stable", PROGRESSING));
     assertEquals("Failed, HealthCheckFailed, crash loop", jobStatus("unstable", FAILED));
     assertEquals("Failed, HealthCheckFailed, crash loop", jobStatus("stable", FAILED));
-    assertEquals("Failed, BackoffLimitExceeded, Limit reached  \nnot ready", jobStatus("failed", PROGRESSING));
-    assertEquals("Failed, BackoffLimitExceeded, Limit reached  \ncrash loop", jobStatus("failed", FAILED));
+    assertEquals("Failed, BackoffLimitExceeded, Limit reached  \n• not ready", jobStatus("failed", PROGRESSING));
+    assertEquals("Failed, BackoffLimitExceeded, Limit reached  \n• crash loop", jobStatus("failed", FAILED));
     assertSame(otherProvider, controller.jobProviders.get(1));
   }
 
