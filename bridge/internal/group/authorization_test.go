@@ -90,7 +90,11 @@ func TestGroups_AuthorizeUserOnEveryMember(t *testing.T) {
 		"unknown source":          {&clouddriverv1.UserAccess{Source: 99, Admin: true}, ""},
 		"no Fiat, member allowed": {withoutFiat("shops", "SHOP-02"), "read plan write"},
 		"no Fiat, group allowed":  {withoutFiat("shops"), "read plan"},
-		"older plugin":            {nil, "read plan write"},
+		"no Fiat, no header": {&clouddriverv1.UserAccess{Source: clouddriverv1.UserAccess_SOURCE_ACCOUNTS_HEADER,
+			AccountsHeaderRemoved: true}, "read plan write"},
+		"outsider, no header": {&clouddriverv1.UserAccess{Source: clouddriverv1.UserAccess_SOURCE_FIAT,
+			AccountsHeaderRemoved: true}, ""},
+		"older plugin": {nil, "read plan write"},
 	} {
 		for name, run := range requests {
 			runWithFixture(t, user+"/"+name, func(t *testing.T, w *fixture) {

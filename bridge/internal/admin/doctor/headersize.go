@@ -37,6 +37,8 @@ type AccountsHeader struct {
 	AccountCount, SizeBytes int
 	// LimitBytes is the limit that the plugin read from Clouddriver's web server, or 0 if the limit is unknown.
 	LimitBytes int
+	// IsRemoved is true if the plugin has reported that Spinnaker's release has no such header.
+	IsRemoved bool
 }
 
 // NewAccountsHeader returns the header for the named accounts and the accounts in profiles. It leaves LimitBytes at 0.
@@ -120,6 +122,8 @@ func headerChecks() []check {
 func checkHeaderSize(_ context.Context, env *checkInput) []Finding {
 	header := env.AccountsHeader
 	switch {
+	case header.IsRemoved:
+		return []Finding{{Level: OK, Text: "this Spinnaker release does not send X-SPINNAKER-ACCOUNTS"}}
 	case header.LimitBytes > 0:
 		return header.checkAgainstLimit(header.LimitBytes, "reported by the plugin")
 	case len(env.Profiles) == 0:

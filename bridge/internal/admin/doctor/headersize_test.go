@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -61,6 +62,16 @@ func TestHeaderSize_ComparesAccountsWithLimit(t *testing.T) {
 				t.Errorf("got %+v, want level %s with %q", got, c.level, c.text)
 			}
 		})
+	}
+}
+
+func TestHeaderSize_PassesIfHeaderIsRemoved(t *testing.T) {
+	target := &Target{AccountsHeader: NewAccountsHeader(accountNames(700), nil)}
+	target.AccountsHeader.IsRemoved = true
+	findings := Run(t.Context(), target)
+	got := findings[slices.IndexFunc(findings, func(f Finding) bool { return f.Check == "clouddriver-header-size" })]
+	if got.Level != OK || !strings.Contains(got.Text, "does not send") {
+		t.Errorf("got %+v, want a passed check", got)
 	}
 }
 

@@ -75,7 +75,7 @@ func (m *Monitor) accountsHeader() *doctor.AccountsHeader {
 		return nil
 	}
 	return &doctor.AccountsHeader{AccountCount: usage.AccountCount, SizeBytes: usage.AccountNamesBytes,
-		LimitBytes: usage.LimitBytes}
+		LimitBytes: usage.LimitBytes, IsRemoved: usage.IsRemoved}
 }
 
 // agents returns the agents that are rejected for their version. The result is never nil.

@@ -53,6 +53,24 @@ func TestHeaderReport_KeepsLowestLimitUntilItsClouddriverIsReplaced(t *testing.T
 	})
 }
 
+func TestHeaderReport_IsRemovedOnlyInAllClouddrivers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, call := statusCaller(t)
+		expectAfterRemoval := func(want HeaderUsage) {
+			t.Helper()
+			s.headerUsage.record(http.Header{"Fairlead-Accounts-Header": {"removed"}}, time.Now())
+			if got, ok := s.HeaderUsage(); got != want || !ok {
+				t.Errorf("got %+v, %t; want %+v", got, ok, want)
+			}
+		}
+		expectAfterRemoval(HeaderUsage{IsRemoved: true})
+		call("8192", "2", "9")
+		expectAfterRemoval(HeaderUsage{LimitBytes: 8192, AccountCount: 2, AccountNamesBytes: 9})
+		time.Sleep(statusReportTTL)
+		expectAfterRemoval(HeaderUsage{IsRemoved: true})
+	})
+}
+
 func TestHeaderReport_IgnoresIncompleteReports(t *testing.T) {
 	s, call := statusCaller(t)
 	for _, values := range [][3]string{

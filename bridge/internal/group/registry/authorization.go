@@ -102,7 +102,10 @@ func isAllowed(user *clouddriverv1.UserAccess, a Action, account *linkv1.Account
 	case clouddriverv1.UserAccess_SOURCE_FIAT:
 		return user.GetAdmin() || permissions.Allows(a.permission(), user.GetRoles()...)
 	case clouddriverv1.UserAccess_SOURCE_ACCOUNTS_HEADER:
-		return a != ActionWrite || slices.ContainsFunc(user.GetAccounts(), func(name string) bool {
+		if a != ActionWrite || user.GetAccountsHeaderRemoved() {
+			return true
+		}
+		return slices.ContainsFunc(user.GetAccounts(), func(name string) bool {
 			return strings.EqualFold(name, account.GetName())
 		})
 	default:

@@ -586,9 +586,12 @@ type UserAccess struct {
 	Admin  bool                   `protobuf:"varint,2,opt,name=admin,proto3" json:"admin,omitempty"`
 	Roles  []string               `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`
 	// The accounts in the X-SPINNAKER-ACCOUNTS header. Set only for changes.
-	Accounts      []string `protobuf:"bytes,4,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Accounts []string `protobuf:"bytes,4,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	// Clouddriver does not check that header, so it allows every change while Fiat is disabled. This is the case after
+	// Spinnaker 2026.4. It applies only to SOURCE_ACCOUNTS_HEADER.
+	AccountsHeaderRemoved bool `protobuf:"varint,5,opt,name=accounts_header_removed,json=accountsHeaderRemoved,proto3" json:"accounts_header_removed,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *UserAccess) Reset() {
@@ -647,6 +650,13 @@ func (x *UserAccess) GetAccounts() []string {
 		return x.Accounts
 	}
 	return nil
+}
+
+func (x *UserAccess) GetAccountsHeaderRemoved() bool {
+	if x != nil {
+		return x.AccountsHeaderRemoved
+	}
+	return false
 }
 
 // HealthCheck asks the bridge to return the health of a resource in Exit.health.
@@ -6086,13 +6096,14 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\tmanifests\x18\x01 \x03(\v2\x17.google.protobuf.StructR\tmanifests\x12!\n" +
 	"\tversioned\x18\x02 \x01(\bH\x00R\tversioned\x88\x01\x01B\f\n" +
 	"\n" +
-	"_versioned\"\xe7\x01\n" +
+	"_versioned\"\x9f\x02\n" +
 	"\n" +
 	"UserAccess\x12B\n" +
 	"\x06source\x18\x01 \x01(\x0e2*.fairlead.clouddriver.v1.UserAccess.SourceR\x06source\x12\x14\n" +
 	"\x05admin\x18\x02 \x01(\bR\x05admin\x12\x14\n" +
 	"\x05roles\x18\x03 \x03(\tR\x05roles\x12\x1a\n" +
-	"\baccounts\x18\x04 \x03(\tR\baccounts\"M\n" +
+	"\baccounts\x18\x04 \x03(\tR\baccounts\x126\n" +
+	"\x17accounts_header_removed\x18\x05 \x01(\bR\x15accountsHeaderRemoved\"M\n" +
 	"\x06Source\x12\x16\n" +
 	"\x12SOURCE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vSOURCE_FIAT\x10\x01\x12\x1a\n" +

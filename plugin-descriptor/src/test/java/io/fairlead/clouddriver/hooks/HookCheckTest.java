@@ -106,6 +106,17 @@ class HookCheckTest {
   }
 
   @Test
+  void expectsMemberUntilItsLastRelease() throws IOException {
+    String[] list = {"[rollout] Tasks", TASK, "  removed() until 2026.4"};
+    for (String release : List.of("1.38", "2026.4.3")) {
+      assertEquals(Set.of("[rollout] Tasks: missing member of " + TASK + ": removed()"), check(release, list), release);
+    }
+    for (String release : List.of("2027.0.0", "main-204")) {
+      assertEquals(Set.of(), check(release, list), release);
+    }
+  }
+
+  @Test
   void comparesTypesAndAcceptsAnyAlternative() throws IOException {
     String missing = "[rollout] Tasks: missing member of " + TASK + ": ";
     assertEquals(
@@ -118,7 +129,7 @@ class HookCheckTest {
   @Test
   void rejectsInvalidList() {
     for (List<String> list : List.of(List.of(TASK), List.of("[rollout] Tasks", "  getId()"),
-        List.of("[rollout] Tasks", TASK, "  getId() until 1.30"))) {
+        List.of("[rollout] Tasks", TASK, "  getId() before 1.30"))) {
       assertThrows(IllegalArgumentException.class, () -> ListedClass.parse(list), list.toString());
     }
   }

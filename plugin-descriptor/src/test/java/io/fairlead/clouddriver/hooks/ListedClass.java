@@ -12,20 +12,24 @@ import org.objectweb.asm.tree.ClassNode;
 /** A class in hooks.txt, with the members that one feature reaches by name. That file describes the format. */
 final class ListedClass {
   private static final Pattern FEATURE = Pattern.compile("\\[([a-z]+)] (.+)");
-  private static final Pattern ENTRY = Pattern.compile("( *)(.+?)(?: since (\\d+\\.\\d+))?");
+  private static final Pattern ENTRY = Pattern.compile("( *)(.+?)(?: since (\\d+\\.\\d+)| until (\\d+\\.\\d+))?");
   private static final Pattern RELEASE = Pattern.compile("([1-9]\\d*)\\.(\\d+).*");
 
   /** One line of the list, which resolves if any of its alternatives does. */
   static final class Entry<T> {
     final List<T> alternatives;
-    private final String firstRelease;
+    private final String firstRelease, lastRelease;
 
-    private Entry(List<T> alternatives, String firstRelease) {
+    private Entry(List<T> alternatives, Matcher line) {
       this.alternatives = alternatives;
-      this.firstRelease = firstRelease;
+      this.firstRelease = line.group(3);
+      this.lastRelease = line.group(4);
     }
 
     boolean isExpectedIn(String release) {
+      if (lastRelease != null) {
+        return Arrays.compare(order(release), order(lastRelease)) <= 0;
+      }
       return firstRelease == null || Arrays.compare(order(release), order(firstRelease)) >= 0;
     }
 
@@ -67,13 +71,13 @@ final class ListedClass {
       }
       List<String> alternatives = List.of(entry.group(2).split(" \\| "));
       if (entry.group(1).isEmpty()) {
-        current = new ListedClass(feature.group(1), feature.group(2), new Entry<>(alternatives, entry.group(3)));
+        current = new ListedClass(feature.group(1), feature.group(2), new Entry<>(alternatives, entry));
         classes.add(current);
       } else if (current == null) {
         throw new IllegalArgumentException("hooks.txt: \"" + line + "\" belongs to no class");
       } else {
         List<ListedMember> members = alternatives.stream().map(ListedMember::new).collect(Collectors.toList());
-        current.members.add(new Entry<>(members, entry.group(3)));
+        current.members.add(new Entry<>(members, entry));
       }
     }
     return classes;

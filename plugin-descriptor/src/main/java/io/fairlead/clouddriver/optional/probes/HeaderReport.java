@@ -17,11 +17,13 @@ public final class HeaderReport implements ApplicationListener<ApplicationEvent>
   private static final Logger log = LoggerFactory.getLogger(HeaderReport.class);
 
   private final Supplier<Collection<String>> accountNames;
+  private final boolean isHeaderRemoved;
   /** Zero until the web server has started. Before that, a bean lookup could block until Clouddriver has started. */
   private volatile int limitBytes;
 
-  public HeaderReport(Supplier<Collection<String>> accountNames) {
+  public HeaderReport(Supplier<Collection<String>> accountNames, boolean isHeaderRemoved) {
     this.accountNames = accountNames;
+    this.isHeaderRemoved = isHeaderRemoved;
   }
 
   @Override
@@ -36,6 +38,9 @@ public final class HeaderReport implements ApplicationListener<ApplicationEvent>
 
   /** Returns the request headers that carry the report, or no headers if a value is unknown. */
   public Map<String, String> headers() {
+    if (isHeaderRemoved) {
+      return Map.of("Fairlead-Accounts-Header", "removed");
+    }
     if (limitBytes <= 0) {
       return Map.of();
     }

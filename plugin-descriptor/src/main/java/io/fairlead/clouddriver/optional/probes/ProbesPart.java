@@ -5,6 +5,7 @@ import io.fairlead.clouddriver.core.Core;
 import io.fairlead.clouddriver.core.Part;
 import io.fairlead.clouddriver.core.PartContext;
 import io.fairlead.clouddriver.core.client.StatusRequest;
+import io.fairlead.clouddriver.optional.shared.AccountsHeader;
 import io.fairlead.clouddriver.optional.shared.CacheTables;
 import io.fairlead.clouddriver.optional.shared.Tasks;
 import java.util.Map;
@@ -22,7 +23,7 @@ public final class ProbesPart implements Part {
   public ProbesPart(PartContext context) {
     this.core = context.core;
     this.probes = new Probes(core.environment, address -> core.clouddriver.httpClient("clouddriver", address));
-    this.headerReport = new HeaderReport(core.clouddriver::accountNames);
+    this.headerReport = new HeaderReport(core.clouddriver::accountNames, AccountsHeader.isRemoved());
     this.tables = context.find(CacheTables.class).orElse(CacheTables.UNKNOWN);
     this.tasks = context.find(Tasks.class);
 

@@ -18,6 +18,7 @@ import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.MDC;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /**
@@ -32,10 +33,16 @@ public final class UserAccess {
   private final Predicate<String> isGroup;
   /** The user for whom a pool thread is working. */
   private final ThreadLocal<String> propagatedUser = new ThreadLocal<>();
-  private volatile Object fiatStatus, fiatEvaluator;
+  private final boolean isAccountsHeaderRemoved;
+  volatile Object fiatStatus, fiatEvaluator;
 
   public UserAccess(Predicate<String> isGroup) {
+    this(isGroup, AccountsHeader.isRemoved());
+  }
+
+  UserAccess(Predicate<String> isGroup, boolean isAccountsHeaderRemoved) {
     this.isGroup = isGroup;
+    this.isAccountsHeaderRemoved = isAccountsHeaderRemoved;
   }
 
   /** Returns an instance without a Fiat client, for which every user is unknown. */
@@ -91,6 +98,9 @@ public final class UserAccess {
       if ((Boolean) Reflection.call(fiatStatus, "isEnabled")) {
         return lookUpInFiat(currentUser());
       }
+      if (isAccountsHeaderRemoved) {
+        return Map.of("source", "SOURCE_ACCOUNTS_HEADER", "accountsHeaderRemoved", true);
+      }
       return Map.of("source", "SOURCE_ACCOUNTS_HEADER",
           "accounts", List.of(Objects.toString(MDC.get(RequestContext.ACCOUNTS), "").split(",")));
     } catch (ReflectiveOperationException | RuntimeException e) {
@@ -111,7 +121,7 @@ public final class UserAccess {
       return Map.of("source", "SOURCE_FIAT"); // Clouddriver's background threads must not wait for Fiat.
     }
     Object view = Reflection.call(fiatEvaluator, "getPermission", user);
-    if (view == null || (Boolean) Reflection.call(view, "isLegacyFallback")) {
+    if (view == null || isFallback(view)) {
       return UNKNOWN;
     }
     Set<String> roles = new TreeSet<>();
@@ -119,6 +129,16 @@ public final class UserAccess {
       roles.add((String) Reflection.call(role, "getName"));
     }
     return Map.of("source", "SOURCE_FIAT", "admin", Reflection.call(view, "isAdmin"), "roles", roles);
+  }
+
+  /**
+   * Reports whether Fiat's client has made up a view because Fiat failed. The releases after 2026.4 have no such
+   * fallback. Throws if a release has the fallback, but does not mark its views.
+   */
+  private boolean isFallback(Object view) throws ReflectiveOperationException {
+    boolean hasFallback = ClassUtils.hasMethod(fiatStatus.getClass(), "isLegacyFallbackEnabled")
+        || ClassUtils.hasMethod(view.getClass(), "isLegacyFallback");
+    return hasFallback && (Boolean) Reflection.call(view, "isLegacyFallback");
   }
 
   private String currentUser() {

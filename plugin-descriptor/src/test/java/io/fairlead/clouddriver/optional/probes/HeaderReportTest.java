@@ -55,13 +55,20 @@ class HeaderReportTest {
     }
   }
 
-  final HeaderReport report = new HeaderReport(() -> List.of("prod", "dev"));
+  final HeaderReport report = new HeaderReport(() -> List.of("prod", "dev"), false);
 
   @Test
   void reportsRequestLimitAndAccountNames() {
     report.onApplicationEvent(new FakeWebServerInitializedEvent(null, new NewProtocol()));
     assertEquals(Map.of("Fairlead-Max-Header-Bytes", "262144", "Fairlead-Account-Count", "2", "Fairlead-Accounts-Bytes",
         "8"), report.headers());
+  }
+
+  @Test
+  void reportsOnlyTheRemovalOfTheHeader() {
+    HeaderReport newer = new HeaderReport(() -> List.of("prod"), true);
+    newer.onApplicationEvent(new FakeWebServerInitializedEvent(null, new NewProtocol()));
+    assertEquals(Map.of("Fairlead-Accounts-Header", "removed"), newer.headers());
   }
 
   @Test
@@ -82,7 +89,7 @@ class HeaderReportTest {
   void reportsNothingIfAccountsCannotBeListed() {
     HeaderReport failing = new HeaderReport(() -> {
       throw new IllegalStateException("no such bean");
-    });
+    }, false);
     failing.onApplicationEvent(new FakeWebServerInitializedEvent(null, new NewProtocol()));
     assertEquals(Map.of(), failing.headers());
   }

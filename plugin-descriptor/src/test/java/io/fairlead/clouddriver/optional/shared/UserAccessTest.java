@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.netflix.spinnaker.fiat.model.resources.Role;
 import io.fairlead.clouddriver.core.base.RequestContext;
 import java.util.List;
 import java.util.Map;
@@ -57,6 +58,56 @@ class UserAccessTest {
     fiat.connect(access);
     assertEquals(Map.of("source", "SOURCE_ACCOUNTS_HEADER", "accounts", List.of("fleet", "a")), access.lookUp("fleet"));
     assertEquals(Map.of("source", "SOURCE_ACCOUNTS_HEADER"), UserAccess.forRead(access.lookUp("fleet")));
+  }
+
+  /** A fake of the Fiat client of the releases after 2026.4, which have no legacy fallback. */
+  public static class ClientWithoutFallback {
+    public boolean isEnabled() {
+      return true;
+    }
+
+    public Object getPermission(String user) {
+      return user.equals("developer") ? new ViewWithoutFallback() : null;
+    }
+  }
+
+  public static final class ViewWithoutFallback {
+    public boolean isAdmin() {
+      return false;
+    }
+
+    public Set<Role.View> getRoles() {
+      return Set.of(new Role.View(new Role("dev")));
+    }
+  }
+
+  @Test
+  void reportsRolesIfFiatHasNoFallback() {
+    access.fiatStatus = new ClientWithoutFallback();
+    access.fiatEvaluator = access.fiatStatus;
+    assertEquals(Map.of("source", "SOURCE_FIAT", "admin", false, "roles", Set.of("dev")), access.lookUp("fleet"));
+    assertFalse(access.isFallbackEnabled());
+
+    MDC.put(RequestContext.USER, "unknown");
+    assertEquals(UserAccess.UNKNOWN, access.lookUp("fleet"));
+  }
+
+  @Test
+  void grantsNothingIfAFallbackCannotBeRecognized() {
+    fiat.connect(access);
+    access.fiatEvaluator = new ClientWithoutFallback();
+    assertEquals(UserAccess.UNKNOWN, access.lookUp("fleet"));
+  }
+
+  @Test
+  void reportsThatTheAccountsHeaderIsRemoved() {
+    UserAccess newer = new UserAccess("fleet"::equals, true);
+    fiat.connect(newer);
+    assertEquals(Map.of("source", "SOURCE_FIAT", "admin", false, "roles", Set.of("dev")), newer.lookUp("fleet"));
+
+    fiat.settings.setEnabled(false);
+    fiat.connect(newer);
+    assertEquals(Map.of("source", "SOURCE_ACCOUNTS_HEADER", "accountsHeaderRemoved", true), newer.lookUp("fleet"));
   }
 
   static final class FakeProvider {
