@@ -165,9 +165,18 @@ public final class Clouddriver {
   }
 
   private Stream<Credentials> allAccounts() {
-    Object provider = beans.getBean(ClassUtils.resolveClassName(SECURITY + "AccountCredentialsProvider",
+    return ((Collection<?>) Reflection.callGetter(accountProvider(), "getAll")).stream().map(Credentials.class::cast);
+  }
+
+  /** Returns the KubernetesCredentials of a Kubernetes account, or null if Clouddriver has not loaded the account. */
+  public Object findCredentials(String name) throws ReflectiveOperationException {
+    Object account = Reflection.call(accountProvider(), "getCredentials", name);
+    return accountCredentials.isInstance(account) ? Reflection.callGetter(account, "getCredentials") : null;
+  }
+
+  private Object accountProvider() {
+    return beans.getBean(ClassUtils.resolveClassName(SECURITY + "AccountCredentialsProvider",
         PrivilegedSpringPlugin.class.getClassLoader()));
-    return ((Collection<?>) Reflection.callGetter(provider, "getAll")).stream().map(Credentials.class::cast);
   }
 
   /**

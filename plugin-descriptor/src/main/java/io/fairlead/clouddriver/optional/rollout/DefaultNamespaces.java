@@ -115,7 +115,7 @@ final class DefaultNamespaces {
   }
 
   /** Clouddriver fills in the namespace whenever it reads the target, so the choice cannot be left to the agents. */
-  private static void requireNamespace(String name, JsonNode account) {
+  static void requireNamespace(String name, JsonNode account) {
     if (account.has("defaultNamespace")) {
       return;
     }

@@ -12,8 +12,9 @@ import io.fairlead.clouddriver.optional.shared.Tasks;
 import io.fairlead.clouddriver.optional.shared.UserAccess;
 import java.io.IOException;
 import java.util.Map;
+import org.springframework.util.ClassUtils;
 
-/** Connects this package to Clouddriver's OperationsController and OperationsService. */
+/** Connects this package to Clouddriver's OperationsController, OperationsService and manifest provider. */
 public final class RolloutPart implements Part, Tasks {
   private final Core core;
   private final OperationInputs inputs;
@@ -58,6 +59,16 @@ public final class RolloutPart implements Part, Tasks {
         break;
       default:
     }
+  }
+
+  @Override
+  public Object wrap(Object bean) {
+    if (!bean.getClass().getName().equals(Clouddriver.MANIFEST_PROVIDER)) {
+      return bean;
+    }
+    Class<?> credentials = ClassUtils.resolveClassName(Clouddriver.CREDENTIALS, bean.getClass().getClassLoader());
+    return new ReadNamespaces(name -> core.accounts().find(name), core.clouddriver::findCredentials)
+        .wrap(bean, credentials);
   }
 
   @Override
