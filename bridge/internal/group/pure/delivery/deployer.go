@@ -17,10 +17,11 @@ type Deployer struct {
 	// IsTeam is true for a team role of the admin API, which an account's namespaces limit.
 	IsTeam bool `json:"team,omitempty"`
 	// These are the fields of clouddriverv1.UserAccess.
-	Source   clouddriverv1.UserAccess_Source `json:"source,omitempty"`
-	IsAdmin  bool                            `json:"admin,omitempty"`
-	Roles    []string                        `json:"roles,omitempty"`
-	Accounts []string                        `json:"accounts,omitempty"`
+	Source                  clouddriverv1.UserAccess_Source `json:"source,omitempty"`
+	IsAdmin                 bool                            `json:"admin,omitempty"`
+	Roles                   []string                        `json:"roles,omitempty"`
+	Accounts                []string                        `json:"accounts,omitempty"`
+	IsAccountsHeaderRemoved bool                            `json:"accountsHeaderRemoved,omitempty"`
 	// GroupRoles are the roles that could write to every member. They are set if the deploy came from the admin API or
 	// an older plugin, which report no roles.
 	GroupRoles []string `json:"groupRoles,omitempty"`
@@ -29,8 +30,9 @@ type Deployer struct {
 // NewDeployer returns the deployer of a rollout to the given members. access can be nil.
 func NewDeployer(user string, access *clouddriverv1.UserAccess, members []*linkv1.Account) Deployer {
 	d := Deployer{User: user, Source: access.GetSource(), IsAdmin: access.GetAdmin(),
-		Roles:    slices.Sorted(slices.Values(access.GetRoles())),
-		Accounts: slices.Sorted(slices.Values(access.GetAccounts()))}
+		Roles:                   slices.Sorted(slices.Values(access.GetRoles())),
+		Accounts:                slices.Sorted(slices.Values(access.GetAccounts())),
+		IsAccountsHeaderRemoved: access.GetAccountsHeaderRemoved()}
 	if access == nil {
 		common := permission.Set{Unrestricted: true}
 		for _, m := range members {
@@ -49,7 +51,8 @@ func (d Deployer) id() string {
 // PossibleAccess returns at least one access that the deployer may have had. A member must allow all of them.
 func (d Deployer) PossibleAccess() (list []*clouddriverv1.UserAccess) {
 	if len(d.GroupRoles) == 0 {
-		return []*clouddriverv1.UserAccess{{Source: d.Source, Admin: d.IsAdmin, Roles: d.Roles, Accounts: d.Accounts}}
+		return []*clouddriverv1.UserAccess{{Source: d.Source, Admin: d.IsAdmin, Roles: d.Roles, Accounts: d.Accounts,
+			AccountsHeaderRemoved: d.IsAccountsHeaderRemoved}}
 	}
 	for _, role := range d.GroupRoles {
 		list = append(list,
