@@ -170,7 +170,8 @@ func (t *task) addPlan(member string, p memberPlan) {
 func withProvenance(c *command, execution string) *command {
 	const start = `"annotations":{`
 	annotated := start + `"provenance.spinnaker.io/execution-id":"` + execution + `",`
-	return &command{Arguments: c.GetArguments(), Stdin: bytes.Replace(c.GetStdin(), []byte(start), []byte(annotated), 1)}
+	manifest := bytes.Replace(c.GetStdin(), []byte(start), []byte(annotated), 1)
+	return &command{Arguments: c.GetArguments(), Stdin: manifest}
 }
 
 func (t *task) planner(member string) planner {

@@ -214,7 +214,8 @@ func isIgnored(p path) bool {
 		return name != "labels" && name != "annotations" && name != "finalizers" && name != "ownerReferences"
 	case len(p) == 3 && p.hasPrefix("metadata", "annotations"):
 		return name == kube.LastAppliedAnnotation || name == kube.ChangeCauseAnnotation ||
-			kube.IsStatusAnnotation(name) || kube.IsProvenanceAnnotation(name) || name == substitution.PositionsAnnotation
+			kube.IsStatusAnnotation(name) || kube.IsProvenanceAnnotation(name) ||
+			name == substitution.PositionsAnnotation
 	}
 	return false
 }
