@@ -55,11 +55,11 @@ jobs:
       - uses: ./.github/actions/setup
       - uses: ./.github/actions/kind
       - run: apt-get update && apt-get install --yes --no-install-recommends jq
-      - name: Fetch the commit of Spinnaker that the quick start uses
+      - name: Fetch the release of Spinnaker that the quick start uses
         run: |
-          commit=$(grep -oP 'spinnaker/spinnaker \K[0-9a-f]{40}' docs/guides/new-spinnaker.md)
+          tag=$(grep -oP 'spinnaker/spinnaker \Kspinnaker-release-\S+' docs/guides/new-spinnaker.md)
           git init --quiet --bare "$FAIRLEAD_SPINNAKER_CLONE"
-          git -C "$FAIRLEAD_SPINNAKER_CLONE" fetch --depth 1 https://github.com/spinnaker/spinnaker "$commit:refs/heads/main"
+          git -C "$FAIRLEAD_SPINNAKER_CLONE" fetch --depth 1 https://github.com/spinnaker/spinnaker tag "$tag"
       - run: make test-all ONLY=quickstart
         env:
           FAIRLEAD_TEST_REQUIRE: node spinnaker-kustomize

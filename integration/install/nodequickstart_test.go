@@ -23,8 +23,8 @@ import (
 const (
 	// spinnakerCloneVariable names a clone of Spinnaker's repository, which stands in for GitHub.
 	spinnakerCloneVariable = "FAIRLEAD_SPINNAKER_CLONE"
-	// quickstartTag is the tag in docs/guides/quickstart/kustomization.yml.
-	quickstartTag = "2026.2.6"
+	// quickstartTag is the Spinnaker release whose manifests and images the page installs.
+	quickstartTag = "2026.4.3"
 	// quickstartGate is where the page forwards Gate to.
 	quickstartGate        = "127.0.0.1:8084"
 	quickstartStepTimeout = 20 * time.Minute
