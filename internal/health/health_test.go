@@ -121,6 +121,24 @@ func TestCheck_MatchesClouddriver(t *testing.T) {
 	}
 }
 
+// The statuses are the steps of an update. The controller deletes every old pod before it creates a new one.
+func TestCheck_WaitsForRecreatedStatefulSet(t *testing.T) {
+	for status, want := range map[string]State{
+		`"replicas":2,"readyReplicas":2,"currentReplicas":2,"currentRevision":"old"`:                     Progressing,
+		`"replicas":2,"readyReplicas":2,"currentRevision":"old"`:                                         Progressing,
+		`"replicas":0,"currentRevision":"old"`:                                                           Progressing,
+		`"replicas":2,"readyReplicas":1,"updatedReplicas":2,"currentRevision":"old"`:                     Progressing,
+		`"replicas":2,"readyReplicas":2,"updatedReplicas":2,"currentReplicas":2,"currentRevision":"new"`: Healthy,
+	} {
+		got := checkJSON(t, []byte(`{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"generation":2},
+			"spec":{"replicas":2,"updateStrategy":{"type":"Recreate"}},
+			"status":{"observedGeneration":2,"updateRevision":"new",`+status+`}}`))
+		if got.State != want {
+			t.Errorf("%s: got %+v, want %s", status, got, want)
+		}
+	}
+}
+
 func TestCheck_InvalidObjectIsProgressing(t *testing.T) {
 	for name, object := range map[string]map[string]any{
 		"nil":            nil,

@@ -289,10 +289,12 @@ func (s *Snapshot) hasCurrentRevision(pod *corev1.Pod) bool {
 	return true
 }
 
-// isUpdateOrdered reports whether the workload is a StatefulSet that updates no pod while any pod is not ready.
+// isUpdateOrdered reports whether the workload is a StatefulSet that updates no pod while any pod is not ready. With
+// the Recreate strategy, the controller deletes all old pods at once, whether or not they are ready.
 func (s *Snapshot) isUpdateOrdered() bool {
 	set, ok := s.workload.(*appsv1.StatefulSet)
-	return ok && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
+	return ok && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement &&
+		set.Spec.UpdateStrategy.Type != appsv1.RecreateStatefulSetStrategyType
 }
 
 // NeedsClaims reports whether the namespace's PersistentVolumeClaims should be added.

@@ -49,6 +49,10 @@ func TestCauses_CountOnlyCurrentPods(t *testing.T) {
 		{name: "parallel StatefulSet is not blocked", now: 40, objects: []any{
 			with(newStatefulSet(), func(s *appsv1.StatefulSet) { s.Spec.PodManagementPolicy = "Parallel" }),
 			newPod("web-0", "web", crashing, hash("old"))}},
+		{name: "StatefulSet with the Recreate strategy is not blocked", now: 40, objects: []any{
+			with(newStatefulSet(), func(s *appsv1.StatefulSet) { s.Spec.UpdateStrategy.Type = "Recreate" }),
+			newPod("web-0", "web", crashing, hash("old")), newPod("web-1", "web", crashing, hash("new"))},
+			want: "CRASH_LOOP web-1/app 30s: " + crashMessage},
 		{name: "DaemonSet after a rollback", now: 40, objects: []any{newDaemonSet(),
 			newRevision("first", 3, 0), newRevision("second", 2, 0),
 			newPod("a", "web", crashing, hash("first"), label(templateGenerationLabel, "1")),

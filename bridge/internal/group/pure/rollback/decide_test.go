@@ -179,3 +179,17 @@ func TestPredictBlockingPods_KeepsPodOfEarlierUpdate(t *testing.T) {
 		}
 	}
 }
+
+func TestBlockingPods_BlockOnlyRollingUpdate(t *testing.T) {
+	pods := []kube.Object{decode([]byte(`{"kind":"Pod","metadata":{"name":"web-0","ownerReferences":[{"uid":"1"}],` +
+		`"labels":{"controller-revision-hash":"broken"}}}`))}
+	for strategy, want := range map[string]int{"RollingUpdate": 1, "OnDelete": 0, "Recreate": 0} {
+		c := newChange(object("StatefulSet", "1", "", `"spec":{"updateStrategy":{"type":"`+strategy+`"}}`), unknown, Intent{})
+		if got := c.BlockingPods(c.before, pods); len(got) != want {
+			t.Errorf("%s: got %+v, want %d pods", strategy, got, want)
+		}
+		if got := c.PredictBlockingPods(c.before, pods); len(got) != want {
+			t.Errorf("%s: predicted %+v, want %d pods", strategy, got, want)
+		}
+	}
+}

@@ -15,8 +15,7 @@ import (
 // rollback" in the Kubernetes documentation of StatefulSets.
 func (c Change) BlockingPods(set kube.Object, pods []kube.Object) []Dependent {
 	spec, status := set.NestedObject("spec"), set.NestedObject("status")
-	if spec.NestedObject("updateStrategy").StringField("type") == "OnDelete" ||
-		status.IntField("observedGeneration") < set.Generation() ||
+	if !hasRollingUpdate(set) || status.IntField("observedGeneration") < set.Generation() ||
 		!equal(spec["template"], c.before.NestedObject("spec")["template"]) {
 		return nil
 	}
@@ -25,10 +24,17 @@ func (c Change) BlockingPods(set kube.Object, pods []kube.Object) []Dependent {
 
 // PredictBlockingPods returns the pods that would block a StatefulSet that is not restored yet.
 func (c Change) PredictBlockingPods(set kube.Object, pods []kube.Object) []Dependent {
-	if c.before.NestedObject("spec", "updateStrategy").StringField("type") == "OnDelete" {
+	if !hasRollingUpdate(c.before) {
 		return nil
 	}
 	return c.findBrokenPods(set.With(c.before["spec"], "spec"), pods, "")
+}
+
+// hasRollingUpdate reports whether a StatefulSet has the only strategy that a broken pod blocks. OnDelete replaces no
+// pods, and Recreate deletes the old pods whether or not they are ready.
+func hasRollingUpdate(set kube.Object) bool {
+	strategy := set.NestedObject("spec", "updateStrategy").StringField("type")
+	return strategy == "" || strategy == "RollingUpdate"
 }
 
 func (c Change) findBrokenPods(set kube.Object, pods []kube.Object, restoredRevision string) (broken []Dependent) {
