@@ -54,7 +54,7 @@ func limitedAccounts() []limitedAccount {
 	}
 }
 
-// accessFixture has a real API server, and the official images' kubectl.
+// accessFixture has a real API server, and kubectl 1.22, as in the official images up to 2026.2.
 type accessFixture struct {
 	*fixture
 

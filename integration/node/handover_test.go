@@ -33,7 +33,7 @@ const (
       "properties": {"metadata": {"type": "object"}}}}}}}}}]}}`
 )
 
-// handoverFixture has a built-in account that uses the official images' kubectl and is limited to one namespace.
+// handoverFixture has a built-in account that uses kubectl 1.22 and is limited to one namespace.
 type handoverFixture struct {
 	*podFleet
 

@@ -17,7 +17,8 @@ import (
 )
 
 // This file accepts the unknown fields that kubectl 1.22 accepts, because Clouddriver's official images default to that
-// release. Clouddriver itself adds such fields to some custom resources.
+// release up to Spinnaker 2026.2. Clouddriver itself adds such fields to some custom resources. The kubectl of later
+// images rejects them, but the rule applies there too, because an agent does not know which kubectl it replaces.
 //
 // Patches and server-side applies need no such rule, because the API server treats both releases of kubectl alike.
 
