@@ -20,7 +20,6 @@ import (
 	kubectlapply "k8s.io/kubectl/pkg/cmd/apply"
 	cmdutil "k8s.io/kubectl/pkg/cmd/util"
 	"k8s.io/kubectl/pkg/util"
-	openapiv2 "k8s.io/kubectl/pkg/util/openapi"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -216,16 +215,7 @@ func (r *execution) applyOptions(
 	}
 	o.Recorder = newRecorder(op.GetChangeCause())
 	o.OpenAPIV3Root = openAPIRoot{ctx: r.ctx, schemas: r.schemas, client: r.Client, createdAt: time.Now()}
-	o.OpenAPIGetter = noOpenAPIv2{}
 	return o, nil
-}
-
-// noOpenAPIv2 disables kubectl's fallback to OpenAPI v2 for kinds that v3 does not describe. The fallback downloads
-// megabytes and produces the same merge patch.
-type noOpenAPIv2 struct{}
-
-func (noOpenAPIv2) OpenAPISchema() (openapiv2.Resources, error) {
-	return nil, errors.New("not read")
 }
 
 // warningWriter collects kubectl's standard error and reports it as warnings.

@@ -113,8 +113,7 @@ func (c clientSideApplier) applyOnce(
 		return cmdutil.AddSourceToErr(action, info.Source, err)
 	}
 	patcher := &kubectlapply.Patcher{
-		Mapping: info.Mapping, Helper: helper, Overwrite: c.options.Overwrite,
-		OpenAPIGetter: c.options.OpenAPIGetter, OpenAPIV3Root: c.options.OpenAPIV3Root,
+		Mapping: info.Mapping, Helper: helper, Overwrite: c.options.Overwrite, OpenAPIV3Root: c.options.OpenAPIV3Root,
 		// Disable kubectl's retries. clientSideApplier.apply retries instead, and rereads the field owners each time.
 		Retries: -1,
 	}

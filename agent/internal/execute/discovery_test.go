@@ -272,7 +272,7 @@ func TestCreate_IsNotRepeatedWhenKindChangesDuringOperation(t *testing.T) {
 func TestSchemas_AreReadAgainAfterIndexExpires(t *testing.T) {
 	release := "before"
 	env := newUnwatchedEnv(t, embedded.Start(t), func(r *http.Request) *http.Response {
-		body := `{"openapi":"3.0.0","info":{"version":"` + r.URL.Query().Get("hash") + `"}}`
+		body := `{"paths":{},"components":{"schemas":{"` + r.URL.Query().Get("hash") + `":{}}}}`
 		if r.URL.Path == "/openapi/v3" {
 			body = `{"paths":{"api/v1":{"serverRelativeURL":"/openapi/v3/api/v1?hash=` + release + `"}}}`
 		}
@@ -283,10 +283,10 @@ func TestSchemas_AreReadAgainAfterIndexExpires(t *testing.T) {
 		root := openAPIRoot{
 			ctx: t.Context(), schemas: env.executor.schemas, client: env.cluster.Client(t.Context()), createdAt: at,
 		}
-		document, err := root.GVSpec(schema.GroupVersion{Version: "v1"})
+		schemas, err := root.SchemasForGV(schema.GroupVersion{Version: "v1"})
 		must.NoError(t, err)
-		if document.Info.Version != want {
-			t.Errorf("the schema is from %q, want %q", document.Info.Version, want)
+		if schemas[want] == nil {
+			t.Errorf("got the schemas %v, want %q", schemas, want)
 		}
 	}
 	firstApplyAt := time.Now()

@@ -15,9 +15,11 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/openapi"
 	"k8s.io/client-go/openapi3"
 	"k8s.io/kube-openapi/pkg/handler3"
 	"k8s.io/kube-openapi/pkg/spec3"
+	"k8s.io/kube-openapi/pkg/validation/spec"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/execute/clientschema"
@@ -33,7 +35,12 @@ const (
 	openAPIIndexTTL = 5 * time.Second
 )
 
-type schemaDigest [sha256.Size]byte
+// schemaDigest identifies a parsed document. It includes the group and version, because the parsed document describes
+// only their kinds, whatever else the content has.
+type schemaDigest struct {
+	groupVersion schema.GroupVersion
+	sum          [sha256.Size]byte
+}
 
 // SchemaCache caches the OpenAPI documents that apply needs to merge lists. Accounts share parsed documents by content
 // digest. Each account still downloads the content itself, so one API server cannot poison the cache of other accounts.
@@ -50,7 +57,7 @@ type SchemaCache struct {
 }
 
 type cachedSchema struct {
-	document     *spec3.OpenAPI
+	document     openapi3.Resources
 	lastUsedTick uint64
 }
 
@@ -59,7 +66,7 @@ func NewSchemaCache() *SchemaCache {
 	return &SchemaCache{validators: clientschema.NewPool(), byDigest: map[schemaDigest]*cachedSchema{}}
 }
 
-func (s *SchemaCache) get(d schemaDigest) *spec3.OpenAPI {
+func (s *SchemaCache) get(d schemaDigest) openapi3.Resources {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	cached, ok := s.byDigest[d]
@@ -71,7 +78,7 @@ func (s *SchemaCache) get(d schemaDigest) *spec3.OpenAPI {
 	return cached.document
 }
 
-func (s *SchemaCache) put(d schemaDigest, document *spec3.OpenAPI) {
+func (s *SchemaCache) put(d schemaDigest, document openapi3.Resources) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lruClock++
@@ -90,20 +97,38 @@ func (s *SchemaCache) put(d schemaDigest, document *spec3.OpenAPI) {
 
 // parse returns the parsed document for content. Only one document is parsed at a time, because parsing takes several
 // times the document's size in memory, and concurrent callers usually need the same document.
-func (s *SchemaCache) parse(content []byte) (*spec3.OpenAPI, schemaDigest, error) {
-	d := sha256.Sum256(content)
+func (s *SchemaCache) parse(gv schema.GroupVersion, content []byte) (openapi3.Resources, schemaDigest, error) {
+	d := schemaDigest{groupVersion: gv, sum: sha256.Sum256(content)}
 	s.parseMu.Lock()
 	defer s.parseMu.Unlock()
 	if document := s.get(d); document != nil {
 		return document, d, nil
 	}
-	document := &spec3.OpenAPI{}
-	if err := json.Unmarshal(content, document); err != nil {
+
+	source := &downloadedDocument{apiPath: indexKey(gv), content: content}
+	document := openapi3.NewRootAndResources(source)
+	if _, err := document.SchemasForGV(gv); err != nil {
 		return nil, d, err
 	}
+	source.content = nil // The first lookup has parsed the content, and later lookups use that result.
 	s.put(d, document)
 	return document, d, nil
 }
+
+// downloadedDocument is an openapi.Client with a single document, which lets client-go parse and index that document.
+type downloadedDocument struct {
+	apiPath string
+	content []byte
+}
+
+func (d *downloadedDocument) Paths() (map[string]openapi.GroupVersion, error) {
+	return map[string]openapi.GroupVersion{d.apiPath: d}, nil
+}
+
+func (d *downloadedDocument) Schema(string) ([]byte, error) { return d.content, nil }
+
+// ServerRelativeURL returns a constant, because client-go parses a document again if its URL is empty or has changed.
+func (d *downloadedDocument) ServerRelativeURL() string { return d.apiPath }
 
 // accountSchemas is one account's view of the shared schema cache.
 type accountSchemas struct {
@@ -133,7 +158,7 @@ func newAccountSchemas(store *SchemaCache) *accountSchemas {
 // lookup returns the URL of the OpenAPI document for gv, and the document itself if it is cached. Both results are
 // empty if the account's OpenAPI index had expired at the time neededAt.
 func (a *accountSchemas) lookup(gv schema.GroupVersion, neededAt time.Time) (documentURL string,
-	document *spec3.OpenAPI) {
+	document openapi3.Resources) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if neededAt.Sub(a.indexReadAt) > a.indexTTL {
@@ -153,7 +178,7 @@ func indexKey(gv schema.GroupVersion) string {
 	return "apis/" + gv.String()
 }
 
-// openAPIRoot implements openapi3.Root for one account, using the operation's client.
+// openAPIRoot implements openapi3.RootAndResources for one account, using the operation's client.
 type openAPIRoot struct {
 	ctx     context.Context // ctx is the context of the operation that needs the documents.
 	schemas *accountSchemas
@@ -162,10 +187,37 @@ type openAPIRoot struct {
 	createdAt time.Time
 }
 
-var _ openapi3.Root = openAPIRoot{}
+var _ openapi3.RootAndResources = openAPIRoot{}
 
-// GVSpec returns the document of a group and version.
-func (r openAPIRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
+// GetConsumes implements openapi3.Resources.
+func (r openAPIRoot) GetConsumes(gvk schema.GroupVersionKind, operation string) ([]string, error) {
+	document, err := r.loadDocument(gvk.GroupVersion())
+	if err != nil {
+		return nil, err
+	}
+	return document.GetConsumes(gvk, operation)
+}
+
+// SchemaForGVK implements openapi3.Resources.
+func (r openAPIRoot) SchemaForGVK(gvk schema.GroupVersionKind) (*spec.Schema, error) {
+	document, err := r.loadDocument(gvk.GroupVersion())
+	if err != nil {
+		return nil, err
+	}
+	return document.SchemaForGVK(gvk)
+}
+
+// SchemasForGV implements openapi3.Resources.
+func (r openAPIRoot) SchemasForGV(gv schema.GroupVersion) (map[string]*spec.Schema, error) {
+	document, err := r.loadDocument(gv)
+	if err != nil {
+		return nil, err
+	}
+	return document.SchemasForGV(gv)
+}
+
+// loadDocument returns the document of a group and version.
+func (r openAPIRoot) loadDocument(gv schema.GroupVersion) (openapi3.Resources, error) {
 	a := r.schemas
 	if _, document := a.lookup(gv, r.createdAt); document != nil {
 		return document, nil
@@ -191,7 +243,7 @@ func (r openAPIRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	if err != nil {
 		return nil, err
 	}
-	document, d, err := a.sharedCache.parse(content)
+	document, d, err := a.sharedCache.parse(gv, content)
 	if err != nil {
 		return nil, fmt.Errorf("OpenAPI document for %s: %w", gv, err)
 	}
@@ -253,6 +305,16 @@ func (r openAPIRoot) download(documentURL string) ([]byte, error) {
 		}
 	}
 	return request.Do(r.ctx).Raw()
+}
+
+// SupportsQueryParam implements openapi3.Resources. Apply does not use it.
+func (openAPIRoot) SupportsQueryParam(schema.GroupVersionKind, string, string) (bool, error) {
+	return false, errors.New("not supported")
+}
+
+// GVSpec implements openapi3.Root. Apply does not use it.
+func (openAPIRoot) GVSpec(schema.GroupVersion) (*spec3.OpenAPI, error) {
+	return nil, errors.New("not supported")
 }
 
 // GroupVersions implements openapi3.Root. Apply does not use it.

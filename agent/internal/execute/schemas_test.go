@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,9 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/kube-openapi/pkg/spec3"
+	"k8s.io/client-go/openapi3"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
@@ -50,7 +53,7 @@ func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	v.executor.schemas.downloadLock <- struct{}{} // Simulate a download that never finishes.
-	if _, err := (openAPIRoot{ctx: ctx, schemas: v.executor.schemas}).GVSpec(schema.GroupVersion{Group: "batch",
+	if _, err := (openAPIRoot{ctx: ctx, schemas: v.executor.schemas}).SchemasForGV(schema.GroupVersion{Group: "batch",
 		Version: "v1"}); !errors.Is(err, context.Canceled) {
 		t.Errorf("an operation that was canceled while it waited: %v", err)
 	}
@@ -79,7 +82,7 @@ func TestSchemas_ReportUnusableResponse(t *testing.T) {
 		})
 		root := openAPIRoot{ctx: t.Context(), schemas: faulty.executor.schemas,
 			client: faulty.cluster.Client(t.Context())}
-		_, err := root.GVSpec(schema.GroupVersion{Group: "apps", Version: "v1"})
+		_, err := root.SchemasForGV(schema.GroupVersion{Group: "apps", Version: "v1"})
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s returned %d %q: got %v, want %q", c.path, c.status, c.body, err, c.want)
 		}
@@ -93,27 +96,45 @@ func TestSchemas_CachedDocumentDoesNotWaitForDownload(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	root := openAPIRoot{ctx: ctx, schemas: env.executor.schemas, client: env.cluster.Client(ctx), createdAt: time.Now()}
-	if _, err := root.GVSpec(apps); err != nil {
+	if _, err := root.SchemasForGV(apps); err != nil {
 		t.Fatal(err)
 	}
 
 	root.schemas.downloadLock <- struct{}{}
 	cancel() // A wait for the lock now fails.
-	if _, err := root.GVSpec(apps); err != nil {
+	if _, err := root.SchemasForGV(apps); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestSchemaCache_EvictsLeastRecentlyUsedDocument(t *testing.T) {
-	cache := NewSchemaCache()
+	cache, document := NewSchemaCache(), openapi3.NewRootAndResources(nil)
+	digest := func(n byte) schemaDigest { return schemaDigest{sum: [sha256.Size]byte{n}} }
 	for i := range byte(maxCachedSchemas) {
-		cache.put(schemaDigest{i}, &spec3.OpenAPI{})
+		cache.put(digest(i), document)
 	}
-	cache.get(schemaDigest{0})
+	cache.get(digest(0))
 
-	cache.put(schemaDigest{maxCachedSchemas}, &spec3.OpenAPI{})
+	cache.put(digest(maxCachedSchemas), document)
 
-	if len(cache.byDigest) != maxCachedSchemas || cache.get(schemaDigest{1}) != nil {
+	if len(cache.byDigest) != maxCachedSchemas || cache.get(digest(1)) != nil {
 		t.Errorf("got %d documents, want %d without the second one", len(cache.byDigest), maxCachedSchemas)
+	}
+}
+
+// An API server can return one group's document for another group. That must not affect the accounts that share it.
+func TestSchemaCache_IndexesDocumentForEachGroup(t *testing.T) {
+	content := []byte(`{"paths": {}, "components": {"schemas": {"Deployment":
+		{"x-kubernetes-group-version-kind": [{"group": "apps", "version": "v1", "kind": "Deployment"}]}}}}`)
+	apps := schema.GroupVersion{Group: "apps", Version: "v1"}
+	cache := NewSchemaCache()
+	_, _, err := cache.parse(schema.GroupVersion{Group: "batch", Version: "v1"}, content)
+	must.NoError(t, err)
+
+	document, _, err := cache.parse(apps, content)
+	must.NoError(t, err)
+
+	if _, err := document.SchemaForGVK(apps.WithKind("Deployment")); err != nil {
+		t.Error(err)
 	}
 }

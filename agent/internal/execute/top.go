@@ -9,17 +9,15 @@ import (
 // top prints kubectl's table of pod resource usage from the metrics API.
 func (r *execution) top(op *linkv1.Top) error {
 	c := r.newCommand("pod", op.GetNamespace())
-	o := &top.TopPodOptions{
-		IOStreams:          c.streams,
-		UseProtocolBuffers: true,
-		PrintContainers:    op.GetContainers(),
-		LabelSelector:      op.GetLabelSelector(),
-	}
+	flags := top.NewTopPodFlags(c.streams)
+	flags.PrintContainers = op.GetContainers()
+	flags.LabelSelector = op.GetLabelSelector()
 	var pods []string
 	if op.GetPod() != "" {
 		pods = []string{op.GetPod()}
 	}
-	if err := o.Complete(c.factory, c.cobraCmd, pods); err != nil {
+	o, err := flags.ToOptions(c.factory, pods)
+	if err != nil {
 		return err
 	}
 	if err := o.Validate(); err != nil {

@@ -24,9 +24,10 @@ func (r *execution) scale(op *linkv1.Scale) error {
 		return err
 	}
 	c := r.newCommand("scale", op.GetNamespace())
-	o := scale.NewScaleOptions(c.streams)
-	c.addFlags(o.PrintFlags)
-	if err := o.Complete(c.factory, c.cobraCmd, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
+	flags := scale.NewScaleFlags(c.streams)
+	c.addFlags(flags.PrintFlags)
+	o, err := flags.ToOptions(c.factory, c.cobraCmd, []string{op.GetKind() + "/" + op.GetName()})
+	if err != nil {
 		return err
 	}
 	o.Replicas = int(op.GetReplicas())

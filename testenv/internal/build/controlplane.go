@@ -56,7 +56,7 @@ func kubeLauncher() Program {
 
 func kubernetesServer() prebuiltPackage {
 	return prebuiltPackage{
-		name: "kubernetes-server", version: "1.34.3", versionLimit: "1.38.0",
+		name: "kubernetes-server", version: "1.34.3", versionLimit: "1.39.0",
 		programs: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"},
 	}
 }

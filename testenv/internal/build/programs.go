@@ -24,7 +24,7 @@ type Program struct {
 
 // kubernetesVersion is the version of the control plane, kubectl and the agent's libraries. They share one version so
 // that common packages are compiled once. TestKubernetesVersion_MatchesModules enforces this.
-const kubernetesVersion = "1.37.3"
+const kubernetesVersion = "1.38.0"
 
 // Kube returns the control plane program.
 func Kube() Program {

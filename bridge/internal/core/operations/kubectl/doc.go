@@ -1,6 +1,6 @@
 // Package kubectl translates between the kubectl command lines that Clouddriver runs and typed operations. Parse
 // accepts the fixed set of command lines that Clouddriver's KubectlJobExecutor builds (1.28 to 2026.x). Render formats
-// an outcome with the messages and exit codes of kubectl 1.37, which Clouddriver's provider matches on.
+// an outcome with the messages and exit codes of kubectl 1.38, which Clouddriver's provider matches on.
 //
 // Invariants:
 //   - a command line that is not fully understood is rejected with an error that names the verb, flag or argument;
