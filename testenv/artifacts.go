@@ -27,18 +27,6 @@ type Artifacts struct {
 	// NodeSimulator creates and simulates nodes for the cluster in its flag --nodes-of=KUBECONFIG.
 	NodeSimulator                    string
 	Kubectl, MariaDB, MariaDBInstall string
-
-	// Deprecated: Use ControlPlane and NodeSimulator. Only FindArtifacts sets these fields.
-	Kube, Kwok, KwokStages string
-	// Deprecated: Use the fields of ClouddriverArtifacts, which FindArtifacts copies to these fields.
-	Java, ClassPath, ClouddriverMain string
-	// Deprecated: Use ClouddriverArtifacts.Jakarta.
-	Jakarta bool
-}
-
-func newArtifacts(c ClouddriverArtifacts) *Artifacts {
-	return &Artifacts{ClouddriverArtifacts: c, Java: c.Java, ClassPath: c.ClassPath, ClouddriverMain: c.ClouddriverMain,
-		Jakarta: c.Jakarta}
 }
 
 // ClouddriverArtifacts are the files that run a Clouddriver.
@@ -81,8 +69,8 @@ func FindContainerArtifacts(ctx context.Context, version string, progress io.Wri
 	if err != nil {
 		return nil, err
 	}
-	artifacts := newArtifacts(clouddriver)
-	artifacts.ControlPlane, artifacts.ControlPlaneArg = plane.Command[0], plane.Command[1]
+	artifacts := &Artifacts{ClouddriverArtifacts: clouddriver, ControlPlane: plane.Command[0],
+		ControlPlaneArg: plane.Command[1]}
 	for _, step := range []struct {
 		into *string
 		find func() (string, error)

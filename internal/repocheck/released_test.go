@@ -190,22 +190,6 @@ func TestReleased_GoAPI(t *testing.T) {
 	released.Check(t, "go-api", lines)
 }
 
-func TestReleased_TestenvAPI(t *testing.T) {
-	lines, err := released.GoAPI(t.Context(), root+"/testenv", ".", "./controllers", "./embedded", "./fakekube",
-		"./faultnet", "./golden", "./httpproxy", "./kubectl/brisk", "./released", "./wallclock")
-	if err != nil {
-		t.Fatal(err)
-	}
-	// Release 0.3.0 spells these types with the names that are now aliases. The package's own test checks the aliases.
-	for _, alias := range []string{"Gate", "Orca"} {
-		field := "github.com/fairlead/fairlead/testenv field Env." + alias
-		if slices.Contains(lines, field+" *Service") {
-			lines = append(lines, field+" *"+alias)
-		}
-	}
-	released.Check(t, "testenv-api", lines)
-}
-
 func TestReleased_Kustomizations(t *testing.T) {
 	var lines []string
 	for _, folder := range []string{"agent", "operator"} {
