@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/integration/internal/accountview"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -26,7 +27,7 @@ type view struct {
 	pair  int // index of the account pair; a shared view compares all pairs
 }
 
-func (v view) isShared() bool { return !strings.Contains(v.path, accountPlaceholder) }
+func (v view) isShared() bool { return !strings.Contains(v.path, accountview.Placeholder) }
 
 // viewCounts holds the results for a class of views: how many were compared, had content, and differed.
 type viewCounts struct{ compared, withContent, different int }
@@ -139,11 +140,11 @@ func (c *crawler) compare(ctx context.Context, v view) error {
 			response := response
 			if !v.isShared() {
 				var err error
-				if response, err = c.get(ctx, pathFor(v.path, url.PathEscape(account))); err != nil {
+				if response, err = c.get(ctx, accountview.PathFor(v.path, url.PathEscape(account))); err != nil {
 					return err
 				}
 			}
-			parts[i], _ = c.projection(account, v.isShared()).apply(response)
+			parts[i], _ = c.projection(account, v.isShared()).Apply(response)
 		}
 		c.recordComparison(v, p, parts)
 		for _, part := range parts {
@@ -163,7 +164,7 @@ func (c *crawler) recordComparison(v view, p accountPair, parts [2]any) {
 		c.counts[v.class] = n
 	}
 	n.compared++
-	if !isEmpty(parts[0]) {
+	if !accountview.IsEmpty(parts[0]) {
 		n.withContent++
 	}
 	if difference != "" {
@@ -172,25 +173,9 @@ func (c *crawler) recordComparison(v view, p accountPair, parts [2]any) {
 	}
 }
 
-// isEmpty reports whether a view has no content: it is an error response, or an empty list or object.
-func isEmpty(part any) bool {
-	switch v := part.(type) {
-	case nil:
-		return true
-	case []any:
-		return !slices.ContainsFunc(v, func(item any) bool { return !isEmpty(item) })
-	case map[string]any:
-		if results, ok := v["results"]; ok { // a search response
-			return isEmpty(results)
-		}
-		return len(v) == 0 || v["status"] != nil && v["message"] != nil
-	}
-	return false
-}
-
-func (s *suite) projection(account string, shared bool) projection {
+func (s *suite) projection(account string, shared bool) accountview.Projection {
 	others := slices.DeleteFunc(s.accounts(), func(other string) bool { return other == account })
-	return projection{account: account, others: others, shared: shared}
+	return accountview.Projection{Account: account, Others: others, IsShared: shared}
 }
 
 // escape escapes a name for use as a path segment or query value.

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/fairlead/fairlead/integration/internal/accountview"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -187,8 +188,8 @@ func testEvictedApplication(t *testing.T, s *suite) {
 	t.Logf("the application was there again %s after Clouddriver deleted it", time.Since(began).Round(time.Millisecond))
 	response, err := s.get(ctx, "/applications/"+app+"/rawResources")
 	must.NoError(t, err)
-	part, _ := s.projection(allKindsAccount, true).apply(response)
-	if isEmpty(part) {
+	part, _ := s.projection(allKindsAccount, true).Apply(response)
+	if accountview.IsEmpty(part) {
 		t.Error("the view of the application is empty")
 	}
 }

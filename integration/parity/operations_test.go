@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/integration/internal/accountview"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/testenv"
@@ -101,8 +102,8 @@ func basicEffects(st *scenario.Application) []effect {
 	balancer := "/kubernetes/loadBalancers/" + account + "/" + namespace + "/service%20fresh-front"
 	managers := "/applications/fresh/serverGroupManagers"
 	replicaSet := "/serverGroups/" + account + "/" + namespace + "/replicaSet%20fresh-set-v000"
-	isPresent := func(view any) bool { return !isEmpty(view) }
-	isAbsent := func(view any) bool { return isEmpty(view) }
+	isPresent := func(view any) bool { return !accountview.IsEmpty(view) }
+	isAbsent := func(view any) bool { return accountview.IsEmpty(view) }
 	manifestOp := func(operation, name string, extra map[string]any) testenv.Op {
 		return operationOn(st, operation, name, extra)
 	}
@@ -238,7 +239,7 @@ func workloadEffects(st *scenario.Application) []effect {
 		{"delete by label", manifestOp("deleteManifest", "", map[string]any{"kinds": []any{"service"},
 			"options": map[string]any{"cascading": true},
 			"labelSelectors": map[string]any{"selectors": []any{map[string]any{"kind": "EQUALS", "key": "fresh",
-				"values": []any{"server-side-apply"}}}}}), service, isEmpty, nil},
+				"values": []any{"server-side-apply"}}}}}), service, accountview.IsEmpty, nil},
 	}
 }
 

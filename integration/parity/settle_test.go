@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/internal/accountview"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/testenv"
@@ -121,7 +122,7 @@ func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) m
 				!slices.Contains(p.omitted, string(key.Type))
 		}
 		// Neither provider writes an ID that is too long for its column.
-		if id, err := p.dialect.ID(key, accountPlaceholder); cached && err == nil {
+		if id, err := p.dialect.ID(key, accountview.Placeholder); cached && err == nil {
 			want[id] = version
 		}
 	}
@@ -181,7 +182,7 @@ func (s *suite) scanVersions(ctx context.Context, query, account string, got map
 		if err := rows.Scan(&id, &body); err != nil {
 			return err
 		}
-		if got[maskText(id, account)], err = readVersion(body); err != nil {
+		if got[accountview.MaskText(id, account)], err = readVersion(body); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/fairlead/fairlead/integration/internal/accountview"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv/golden"
 )
@@ -72,7 +73,7 @@ func testStockBugs(t *testing.T, s *suite) {
 			for account, want := range map[string]bool{p.stock: hasBug, p.agent: false} {
 				response, err := s.get(t.Context(), "/serverGroups/"+account+"/parity/cronJob%20never")
 				must.NoError(t, err)
-				if exists := !isEmpty(response); exists != want {
+				if exists := !accountview.IsEmpty(response); exists != want {
 					t.Errorf("account %s shows the deleted cron job: %v", account, exists)
 				}
 			}
@@ -92,13 +93,13 @@ func keepsLastObject(release string) bool {
 // listNames returns the entries of a list in a view. For an entry that is an object, it returns the object's name.
 func (s *suite) listNames(t *testing.T, path, account, field string) []string {
 	t.Helper()
-	response, err := s.get(t.Context(), pathFor(path, account))
+	response, err := s.get(t.Context(), accountview.PathFor(path, account))
 	must.NoError(t, err)
 	if items := asList(response); len(items) > 0 {
 		response = items[0]
 	}
-	if isEmpty(response) {
-		t.Errorf("GET %s: %v", pathFor(path, account), response)
+	if accountview.IsEmpty(response) {
+		t.Errorf("GET %s: %v", accountview.PathFor(path, account), response)
 	}
 	var names []string
 	for _, item := range asList(fieldOf(response, field)) {
@@ -132,7 +133,7 @@ func testSearchPagination(t *testing.T, s *suite) {
 						break
 					}
 				}
-				sortByJSON(paged[i])
+				accountview.SortByJSON(paged[i])
 				if !equalSets(unpaged, paged[i]) || len(unpaged) == 0 {
 					t.Errorf("account %s: the pages of %s have %d results, and all together %d", account, kind,
 						len(paged[i]), len(unpaged))
@@ -149,7 +150,7 @@ func (s *suite) searchResults(t *testing.T, part projection, path string) []any 
 	t.Helper()
 	response, err := s.get(t.Context(), path)
 	must.NoError(t, err)
-	projected, _ := part.apply(response)
+	projected, _ := part.Apply(response)
 	if items := asList(projected); len(items) == 1 {
 		found := asList(fieldOf(items[0], "results"))
 		if total, _ := fieldOf(items[0], "totalMatches").(float64); int(total) != len(found) {
@@ -175,7 +176,7 @@ func testOnDemandRefresh(ctx context.Context, t *testing.T, s *suite) {
 				posted = s.doRequest(ctx, t, "POST", "/cache/kubernetes/"+kind, body)
 				pending := s.doRequest(ctx, t, "GET", "/cache/kubernetes/"+kind, nil)
 				byID := s.doRequest(ctx, t, "GET", "/cache/kubernetes/"+kind+"?id=x", nil)
-				parts[i], _ = part.apply([]any{posted, pending, byID})
+				parts[i], _ = part.Apply([]any{posted, pending, byID})
 			}
 			if !equalJSON(parts[0], parts[1]) {
 				t.Errorf("on-demand caching of %s: %s answers %v, %s %v", kind, p.stock, parts[0], p.agent, parts[1])

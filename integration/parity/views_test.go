@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/integration/internal/accountview"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -279,7 +280,7 @@ func (c *crawler) linkedViews(v view, part any) []view {
 		}
 	case "/applications/{app}/clusters":
 		for i := range c.pairs {
-			for _, name := range asList(fieldOf(part, accountPlaceholder)) {
+			for _, name := range asList(fieldOf(part, accountview.Placeholder)) {
 				l.views = append(l.views, clusterViews(i, v.app, fmt.Sprint(name))...)
 			}
 		}

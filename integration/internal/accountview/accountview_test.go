@@ -1,4 +1,4 @@
-package parity
+package accountview
 
 import (
 	"encoding/json"
@@ -19,7 +19,7 @@ func TestMaskText_ReplacesWholeWordsOnly(t *testing.T) {
 		"demos":      "demos",
 		"größe demo": "größe ACCOUNT",
 	} {
-		if got := maskText(text, "demo"); got != want {
+		if got := MaskText(text, "demo"); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
 		}
 	}
@@ -30,7 +30,7 @@ func TestProjection_PreservesDifferences(t *testing.T) {
 		t.Helper()
 		var value any
 		must.NoError(t, json.Unmarshal([]byte(view), &value))
-		part, ok := projection{account: account, others: []string{other}, shared: shared}.apply(value)
+		part, ok := Projection{Account: account, Others: []string{other}, IsShared: shared}.Apply(value)
 		if !ok {
 			return nil
 		}
@@ -79,7 +79,7 @@ func TestIsEmpty_DetectsViewsWithoutContent(t *testing.T) {
 	} {
 		var value any
 		must.NoError(t, json.Unmarshal([]byte(view), &value))
-		if got := isEmpty(value); got != want {
+		if got := IsEmpty(value); got != want {
 			t.Errorf("%s: empty is %v", view, got)
 		}
 	}
