@@ -19,7 +19,7 @@
     <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
-    <!-- The newest complete release on Maven Central. The jar also runs with other versions: see hooks.txt. -->
+    <!-- Later releases need a newer Java than the jar. It runs with other versions too: see hooks.txt. -->
     <clouddriver.version>5.90.0</clouddriver.version>
     <kork.version>7.254.0</kork.version>
     <kork-credentials.version>7.251.0</kork-credentials.version>

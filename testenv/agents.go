@@ -81,7 +81,7 @@ func (e *Env) SetAgentPermissions(ctx context.Context, n int, permissions Permis
 	if err := e.Stop(ctx, "agent", n, false); err != nil {
 		return err
 	}
-	if err := e.editKubernetesSettings(n, func(settings map[string]any) {
+	if err := e.EditKubernetesSettings(n, func(settings map[string]any) {
 		for _, account := range settings["accounts"].([]any) {
 			permissions.applyTo(account.(map[string]any))
 		}
@@ -93,10 +93,11 @@ func (e *Env) SetAgentPermissions(ctx context.Context, n int, permissions Permis
 
 // SetCacheFields sets kubernetes.cacheFields in the configuration of agent n, which reloads it.
 func (e *Env) SetCacheFields(n int, value string) error {
-	return e.editKubernetesSettings(n, func(settings map[string]any) { settings["cacheFields"] = value })
+	return e.EditKubernetesSettings(n, func(settings map[string]any) { settings["cacheFields"] = value })
 }
 
-func (e *Env) editKubernetesSettings(n int, edit func(map[string]any)) error {
+// EditKubernetesSettings changes the section "kubernetes" in the configuration of agent n, which reloads it.
+func (e *Env) EditKubernetesSettings(n int, edit func(map[string]any)) error {
 	file := e.Agents[n].Config
 	content, err := os.ReadFile(file)
 	if err != nil {

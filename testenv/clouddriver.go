@@ -71,7 +71,7 @@ func (c *clouddriverComponent) checkListening(ctx context.Context) error {
 	return err
 }
 
-// config returns clouddriver.yml: a minimal configuration with the Kubernetes provider and SQL storage.
+// config returns what an installation adds to Clouddriver's defaults: the Kubernetes provider and SQL storage.
 func (c *clouddriverComponent) config() map[string]any {
 	pool := func() map[string]any {
 		return connectionPool(c.database, testdb.DatabaseName, testdb.ClouddriverUser, c.distribution.Generation)

@@ -41,7 +41,7 @@ type Env struct {
 	// Vault is nil in an environment without one.
 	Vault    *VaultServer  `json:"vault,omitempty"`
 	Clusters []KubeCluster `json:"clusters"`
-	// ClusterKind is one of ClusterKinds other than FastestCluster. It is empty if the environment started no cluster.
+	// ClusterKind is one of ClusterKinds. It is empty if the environment started no cluster.
 	ClusterKind string   `json:"clusterKind,omitempty"`
 	Bridges     []Bridge `json:"bridges"`
 	Agents      []Agent  `json:"agents"`

@@ -2,7 +2,6 @@ package testenv
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,8 +9,6 @@ import (
 	"path/filepath"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
 // These are the initial users of an environment with Fiat.
@@ -58,28 +55,6 @@ func (o *Options) accountPermissions(account string) Permissions {
 		return permissions
 	}
 	return DefaultPermissions()
-}
-
-// resolveFiat applies FiatIfAvailable. A service that is configured but unusable is an error.
-func (o *Options) resolveFiat(ctx context.Context) error {
-	if !o.FiatIfAvailable || o.Fiat {
-		return nil
-	}
-	cache, err := openCacheWithProgress(o.Progress)
-	if err != nil {
-		return err
-	}
-	for _, name := range []string{"fiat", "front50"} {
-		_, err := cache.Service(ctx, name)
-		if _, isMissing := errors.AsType[*build.MissingError](err); isMissing {
-			fmt.Fprintln(o.Progress, "starting without Fiat:", err)
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
-	o.Fiat = true
-	return nil
 }
 
 // startFiat starts Fiat and logs the users in. Clouddriver and Front50 must be running. Cache and sync intervals keep

@@ -40,9 +40,8 @@ func (u *launcher) startFront50(ctx context.Context) error {
 		"sql": map[string]any{
 			"enabled": true, "connectionPools": map[string]any{"default": pool}, "migration": migration,
 		},
-		"services": map[string]any{"fiat": u.env.Fiat.endpoint(), "echo": disabledEndpoint()},
-
-		"spinnaker.redis.enabled": false, "spinnaker.s3.enabled": false, "management.health.redis.enabled": false,
+		"services":             map[string]any{"fiat": u.env.Fiat.endpoint(), "echo": disabledEndpoint()},
+		"spinnaker.s3.enabled": false,
 	})
 }
 

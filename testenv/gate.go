@@ -11,7 +11,6 @@ func (u *launcher) startGate(ctx context.Context) error {
 	disabled := disabledEndpoint()
 	// The Deck plugin proxy must stay enabled: without it, Gate runs no scheduled tasks and never loads accounts.
 	settings := map[string]any{
-		"server.compression.enabled": true,
 		// Like OAuth and SAML, header authentication looks up the user's accounts, which Gate then sends in
 		// X-SPINNAKER-ACCOUNTS. Basic authentication does not.
 		"header": map[string]any{"enabled": true},
@@ -24,7 +23,6 @@ func (u *launcher) startGate(ctx context.Context) error {
 			"fiat":        u.env.Fiat.endpoint(),
 			"deck":        disabled, "echo": disabled, "igor": disabled, "keel": disabled, "rosco": disabled,
 		},
-		"spring": map[string]any{"mvc.pathmatch.matching-strategy": "ANT_PATH_MATCHER"},
 	}
 	if u.hasDeckPlugin() {
 		if settings["spring.config.import"], err = u.installDeckPlugin(); err != nil {

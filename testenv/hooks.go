@@ -16,7 +16,7 @@ func ProvidedReleases(t testing.TB) []string {
 
 	for _, version := range Versions() {
 		release, err := resolveRelease(t.Context(), version, testLogWriter{t})
-		if IsClouddriverMissing(err) {
+		if isClouddriverMissing(err) {
 			continue
 		}
 		SkipIfMissing(t, "Clouddriver "+version, err)

@@ -15,7 +15,7 @@ import (
 const (
 	// CurrentKubectl has the version of the agent's libraries.
 	CurrentKubectl = "current"
-	// ImageKubectl is the default kubectl of Clouddriver's official images.
+	// ImageKubectl is the default kubectl of Clouddriver's official images up to 2026.2.
 	ImageKubectl = "1.22"
 )
 

@@ -10,25 +10,9 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/fixture"
 )
 
-// CheckClouddriver returns an error if a Clouddriver version cannot be found. An empty version selects the newest.
-// IsClouddriverMissing recognizes the error for a version that is unavailable.
-func CheckClouddriver(ctx context.Context, version string, progress io.Writer) error {
-	if version == NoClouddriver {
-		return nil
-	}
-	cache, err := openCacheWithProgress(progress)
-	if err != nil {
-		return err
-	}
-	_, err = cache.Clouddriver(ctx, version)
-	return err
-}
-
-// IsClouddriverMissing reports whether err means that Clouddriver's artifacts are unavailable. NoClouddriver still
-// works in that case.
-func IsClouddriverMissing(err error) bool {
-	var missing *build.MissingError
-	return errors.As(err, &missing) && missing.Part == "clouddriver"
+func isClouddriverMissing(err error) bool {
+	missing, isMissing := errors.AsType[*build.MissingError](err)
+	return isMissing && missing.Part == "clouddriver"
 }
 
 // resolveRelease returns the release to use for a test that requests version: that version if it is available, or else
@@ -64,7 +48,7 @@ func AvailableVersions(t testing.TB) []string {
 		switch _, err := resolveRelease(t.Context(), version, testLogWriter{t}); {
 		case err == nil:
 			available = append(available, version)
-		case !IsClouddriverMissing(err):
+		case !isClouddriverMissing(err):
 			SkipIfMissing(t, "Clouddriver "+version, err)
 		}
 	}

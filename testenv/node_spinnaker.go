@@ -8,7 +8,7 @@ import (
 )
 
 // PushSpinnakerImages makes stand-ins available under the names that spinnaker-kustomize pulls: Clouddriver, Fiat,
-// Front50, Gate and Orca with the given tag, MySQL, and Redis. It skips the test if a program is missing.
+// Front50, Gate and Orca with the given tag, MySQL, and Valkey. It skips the test if a program is missing.
 func (n *Node) PushSpinnakerImages(t testing.TB, tag string) {
 	t.Helper()
 	images, err := standin.Find(t.Context(), fixture.OpenCache(t), tag)

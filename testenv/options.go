@@ -19,7 +19,8 @@ import (
 const NoClouddriver = "none"
 
 // PluginHost is the version that selects a stand-in for Clouddriver (testenv/host). The stand-in loads the plugin as
-// Clouddriver does, but has no tasks or cached views. REST.RunJob sends commands to it.
+// Clouddriver does, but has no tasks or cached views. REST.RunJob sends commands to it. Use it only for a test that
+// restarts Clouddriver many times, or that needs a fault which no release has.
 const PluginHost = build.Host
 
 // DefaultClouddriver is the version that most tests and benchmarks run with.
@@ -36,7 +37,7 @@ type Options struct {
 	// Dir holds all files of the environment. If it exists, it must be empty or belong to a stopped environment.
 	Dir string `json:"dir"`
 	// Clouddriver is a release (1.38, 2026.2, 2026.2.3), a build (main-204), PluginHost or NoClouddriver. The default
-	// is the newest available release.
+	// is the newest release that the user has provided, or else DefaultClouddriver.
 	Clouddriver string `json:"clouddriver"`
 	// Stock adds a second account for each cluster, NAME-stock, that Clouddriver's built-in provider serves with
 	// kubectl.
@@ -53,8 +54,6 @@ type Options struct {
 	// Fiat adds a real Fiat and Front50, and enables authorization in all services and Clouddriver's account storage.
 	// Env.Users lists the users.
 	Fiat bool `json:"fiat,omitempty"`
-	// FiatIfAvailable sets Fiat unless Fiat or Front50 is missing.
-	FiatIfAvailable bool `json:"-"`
 	// Permissions sets the permissions of the clusters' agent and stock accounts, by account name. With Fiat, the
 	// other accounts of the clusters have DefaultPermissions.
 	Permissions map[string]Permissions `json:"permissions,omitempty"`
@@ -144,7 +143,7 @@ type Options struct {
 }
 
 // Versions returns the Clouddriver versions that tests run with, oldest first: the last with Spring Boot 2 and javax,
-// and the newest with Spring Boot 3 and jakarta. If a version is missing, UpForTest uses another of the same
+// and the newest with jakarta. If a version is missing, UpForTest uses another of the same
 // generation.
 func Versions() []string { return build.ClouddriverVersions() }
 
@@ -238,7 +237,7 @@ func (o *Options) validate() error {
 	if o.Orca && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
 		return errors.New("an Orca needs a Clouddriver")
 	}
-	if (o.Fiat || o.FiatIfAvailable) && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
+	if o.Fiat && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
 		return fmt.Errorf("--fiat needs a Clouddriver: set --clouddriver to a release instead of %q", o.Clouddriver)
 	}
 	if o.Stock && o.WithoutKubectl {

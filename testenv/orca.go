@@ -20,10 +20,6 @@ func (u *launcher) startOrca(ctx context.Context) error {
 		"igor":        disabledEndpoint(),
 		"bakery":      disabledEndpoint(),
 		"services":    map[string]any{"fiat": u.env.Fiat.endpoint()},
-		"default": map[string]any{
-			"bake": map[string]any{"account": "default"}, "securityGroups": []any{},
-			"vpc": map[string]any{"securityGroups": []any{}},
-		},
 	})
 }
 

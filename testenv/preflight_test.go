@@ -14,30 +14,27 @@ import (
 
 func TestPreflight_ListsEverythingThatIsMissing(t *testing.T) {
 	const (
-		jdk      = "JDK 25 or later"
-		maven    = "Maven 3.10 or later"
-		node     = "Node.js 26 or later"
-		optional = ", optional for the demo"
+		jdk   = "JDK 25 or later"
+		maven = "Maven 3.10 or later"
+		node  = "Node.js 26 or later"
 	)
 	currentVersions := map[string]string{"javac": "javac 25", "mvn": "Apache Maven 3.10.0", "node": "v26.0.0"}
-	all := []string{"go", "mariadbd", "mariadb-install-db", "mvn", "javac", "node", "npm"}
+	all := []string{"go", "mariadbd", "mariadb-install-db", "redis-check-rdb", "mvn", "javac", "node", "npm"}
 	for name, test := range map[string]struct {
 		target         string
 		programs, want []string
 		// versions overrides what currentVersions has as the output of a program.
 		versions map[string]string
 	}{
-		"only Go":           {target: "test", programs: []string{"go"}, want: []string{"MariaDB", jdk, maven}},
-		"demo without Java": {target: "demo", programs: []string{"go", "mariadbd", "mariadb-install-db"}},
-		"demo without MariaDB": {target: "demo", programs: []string{"go"},
-			want: []string{"MariaDB", jdk + optional, maven + optional}},
+		"only Go": {target: "test", programs: []string{"go"}, want: []string{"MariaDB", "Redis", jdk, maven}},
+		"demo":    {target: "demo", programs: []string{"go"}, want: []string{"MariaDB", "Redis", jdk, maven}},
 		"old tools": {target: "check", programs: all,
 			versions: map[string]string{"javac": "javac 17.0.15", "mvn": "Apache Maven 3.9.16", "node": "v24.16.0"},
 			want:     []string{jdk + ", found 17.0.15", maven + ", found 3.9.16", node + ", found 24.16.0"}},
 		"current tools": {target: "check", programs: all},
 		"newer tools": {target: "check", programs: all,
 			versions: map[string]string{"javac": "javac 28-ea", "mvn": "Apache Maven 4.0.0", "node": "v27.1.0"}},
-		"ci": {target: "ci", programs: []string{"go", "mariadbd", "mariadb-install-db", "mvn", "javac"},
+		"ci": {target: "ci", programs: []string{"go", "mariadbd", "mariadb-install-db", "redis-check-rdb", "mvn", "javac"},
 			want: []string{node, "PostgreSQL", "PgBouncer", "A C compiler"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -34,9 +34,6 @@ func Up(ctx context.Context, options Options) (*Env, error) {
 	if err := cleanDir(options.Dir); err != nil {
 		return nil, err
 	}
-	if err := options.resolveFiat(ctx); err != nil {
-		return nil, err
-	}
 	u, err := newLauncher(options)
 	if err != nil {
 		return nil, err
@@ -270,7 +267,7 @@ func (u *launcher) run(outer context.Context) error {
 			return fmt.Errorf("redis: %w", err)
 		}
 	}
-	if err := u.chooseCluster(outer); err != nil {
+	if err := u.prepareCluster(outer); err != nil {
 		return err
 	}
 	group, ctx := errgroup.WithContext(outer)

@@ -13,9 +13,6 @@ import (
 
 // Cluster kinds for Options.Cluster.
 const (
-	// FastestCluster selects FullCluster if it is already built, else DockerCluster if Docker has the k3s image, else
-	// EmbeddedCluster.
-	FastestCluster = prepare.Fastest
 	// EmbeddedCluster is an in-memory API server with controllers. It starts within a second.
 	EmbeddedCluster = prepare.Embedded
 	// FullCluster is the etcd, API server, controllers and scheduler of a Kubernetes release, with simulated nodes.
@@ -47,14 +44,16 @@ func (o *Options) applyClusterVariable() error {
 	return nil
 }
 
-// chooseCluster resolves the kind of cluster to start.
-func (u *launcher) chooseCluster(ctx context.Context) error {
+// prepareCluster records the kind of cluster to start, and pulls its image if it has one.
+func (u *launcher) prepareCluster(ctx context.Context) error {
 	if u.options.WithoutCluster || u.options.Kubeconfig != "" {
 		return nil
 	}
-	chosen, err := prepare.ChooseCluster(ctx, u.cache, u.options.Cluster)
-	u.options.Cluster, u.env.ClusterKind = chosen, chosen
-	return err
+	u.env.ClusterKind = u.options.Cluster
+	if u.options.Cluster != DockerCluster {
+		return nil
+	}
+	return prepare.PullImage(ctx, func(text string) { u.progress.Update("kube", "%s", text) })
 }
 
 func (u *launcher) clusterKind(c *clusterComponent) string {

@@ -182,7 +182,7 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 	if c.distribution.Release == PluginHost {
 		u.progress.Update(name, "starting the plugin host")
 	} else {
-		u.progress.Update(name, "starting %s from %s (about 30 seconds on two cores)", c.distribution.Release,
+		u.progress.Update(name, "starting %s from %s (about a minute on two cores)", c.distribution.Release,
 			c.distribution.Source)
 	}
 	p, err := u.start(ctx, spec)

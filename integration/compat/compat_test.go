@@ -107,15 +107,14 @@ func readReleases(t *testing.T) (releases []release) {
 	return releases
 }
 
-// selectReleases returns the oldest and the previous release, so that the gate does not grow with each release. With
-// the full matrix, it returns all releases.
+// selectReleases returns the previous release, from which a fleet upgrades. With the full matrix, it returns all releases.
 func selectReleases(t *testing.T) []release {
 	t.Helper()
 	all := readReleases(t)
 	if matrix.Full() {
 		return all
 	}
-	return []release{all[0], all[len(all)-1]}
+	return all[len(all)-1:]
 }
 
 // buildRelease returns the programs of a release.

@@ -15,24 +15,9 @@ var clusterDescriptions = map[string]string{
 }
 
 // printComponents prints which components are real and which are simulated.
-func (d *demo) printComponents(choice testenv.ClouddriverChoice) {
+func (d *demo) printComponents() {
 	fmt.Fprintln(d.out)
-	switch choice.Release {
-	case testenv.NoClouddriver:
-		d.printStep("real", "The bridge, the agents, the CLI and the database.")
-		d.printStep("spinnaker", "Running without Clouddriver and without the plugin. The CLI starts all deploys.")
-	case testenv.PluginHost:
-		d.printStep("real", "The plugin's jar, the bridge, the agents, the CLI and the database.")
-		d.printStep("spinnaker", "Simulated: a small host loads the jar with Spinnaker's plugin framework, and stands in for")
-		d.printStep("", "Clouddriver and Orca. The CLI starts the group's rollouts.")
-	default:
-		d.printStep("real", "Clouddriver with the plugin, the bridge, the agents, the CLI and the database.")
-	}
-
-	if testenv.IsClouddriverMissing(choice.Missing) {
-		d.printStep("", "Clouddriver was not found. To use a real one, see testenv/README.md#clouddriver.")
-	} else if choice.Missing != nil {
-		d.printStep("", choice.Missing.Error())
-	}
+	d.printStep("real", fmt.Sprintf("Clouddriver %s with the plugin, Orca %s, the bridge, the agents, the CLI and the database.",
+		d.env.Clouddriver.Version, d.env.Orca.Version))
 	d.printStep("cluster", clusterDescriptions[d.env.ClusterKind])
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/integration/internal/orca"
 	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -21,18 +22,20 @@ const (
 
 // demo runs the scenario in a started environment.
 type demo struct {
-	env *testenv.Env
+	env  *testenv.Env
+	orca *orca.Client
 	// cli is the path of the fairlead CLI.
 	cli string
 	out io.Writer
 }
 
+func newDemo(env *testenv.Env, cli string, out io.Writer) *demo {
+	return &demo{env: env, orca: orca.NewClient(env), cli: cli, out: out}
+}
+
 // newOptions returns the options of the demo's environment.
-func newOptions(clouddriver, cluster string, compare bool) testenv.Options {
-	isRealClouddriver := clouddriver != testenv.PluginHost && clouddriver != testenv.NoClouddriver
-	options := testenv.Options{Clouddriver: clouddriver, Cluster: cluster, OneTimeTokens: true}
-	options.Stock = compare && isRealClouddriver
-	options.WithoutKubectl = !options.Stock
+func newOptions(clouddriver, cluster string) testenv.Options {
+	options := testenv.Options{Clouddriver: clouddriver, Cluster: cluster, Orca: true, Stock: true, OneTimeTokens: true}
 	scenario.AddFleet(&options)
 	return options
 }
@@ -41,23 +44,33 @@ func newOptions(clouddriver, cluster string, compare bool) testenv.Options {
 func (d *demo) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, demoTimeout)
 	defer cancel()
-	showFirstDeploy := d.showDeployWithoutClouddriver
-	if d.env.HasRealClouddriver() {
-		showFirstDeploy = d.showClouddriverDeploy
+	d.printComponents()
+	c, err := d.newComparison(ctx)
+	if err != nil {
+		return err
 	}
-	if err := showFirstDeploy(ctx); err != nil {
+	if err := c.showStageTimes(ctx); err != nil {
+		return err
+	}
+	if err := c.changeCluster(ctx); err != nil {
 		return err
 	}
 
-	// Both steps mostly wait, and they use different clusters.
+	// These steps mostly wait, and they use different resources.
 	fleet := &scenario.Fleet{Env: d.env, CLI: d.cli}
+	var broken *orca.Execution
 	steps, stepsCtx := errgroup.WithContext(ctx)
-	steps.Go(func() error { return deployGoodRelease(stepsCtx, fleet) })
-	steps.Go(func() error { return d.showBrokenDeploy(stepsCtx) })
+	steps.Go(func() error { return c.showBuiltInLag(stepsCtx) })
+	steps.Go(func() error { return d.deployGoodRelease(stepsCtx, fleet) })
+	steps.Go(func() (err error) {
+		broken, err = d.runBrokenDeploy(stepsCtx)
+		return err
+	})
 	if err := steps.Wait(); err != nil {
 		return err
 	}
 	d.printProcesses()
+	d.printBrokenDeploy(broken)
 
 	if err := d.showFleetRollout(ctx, fleet); err != nil {
 		return err
@@ -76,8 +89,8 @@ func (d *demo) printProcesses() {
 }
 
 func formatDuration(d time.Duration) string {
-	if d >= 10*time.Second {
-		return d.Round(100 * time.Millisecond).String()
+	if d >= time.Second {
+		return fmt.Sprintf("%.1f s", d.Seconds())
 	}
 	return fmt.Sprintf("%d ms", d.Milliseconds())
 }

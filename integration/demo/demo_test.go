@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,16 +13,15 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestDemo_DeploysThroughPluginAndPassesDoctor(t *testing.T) {
-	env := testenv.UpForTest(t, newOptions(testenv.PluginHost, testenv.EmbeddedCluster, false))
+func TestDemo_RunsPipelinesAndPassesDoctor(t *testing.T) {
+	env := testenv.UpForTest(t, newOptions("", testenv.EmbeddedCluster))
 	var out strings.Builder
-	d := &demo{env: env, cli: testenv.Program(t, testenv.CLIProgram), out: &out}
-	d.printComponents(testenv.ClouddriverChoice{Release: testenv.PluginHost})
+	d := newDemo(env, testenv.Program(t, testenv.CLIProgram), &out)
 	if err := d.run(t.Context()); err != nil {
 		t.Fatalf("%v; output:\n%s", err, &out)
 	}
-	expectOutput(t, out.String(), "Simulated: a small host", "plugin → bridge → agent", "not resolved within 3s",
-		"rolled back", "fairlead doctor passes")
+	expectOutput(t, out.String(), "with kubectl", "with polling", "not resolved within 3s", "rolled back",
+		"fairlead doctor passes")
 
 	// The doctor also passes before the plugin has reported anything.
 	ctx := must.Context(t, 3*time.Minute)
@@ -32,12 +30,6 @@ func TestDemo_DeploysThroughPluginAndPassesDoctor(t *testing.T) {
 		must.NoError(t, err)
 	}
 	must.NoError(t, testenv.Wait(ctx, d.checkNothingIsReported))
-
-	must.NoError(t, env.Stop(ctx, "clouddriver", 0, true))
-	manifest, _ := brokenDeployment(env.ClusterKind)
-	if d.deploy(ctx, brokenName, manifest) == nil {
-		t.Error("a deploy succeeded after the host had stopped, so it bypasses the plugin")
-	}
 }
 
 // checkNothingIsReported returns an error if the doctor has a warning, such as one about the rolled-back release.
@@ -54,14 +46,6 @@ func (d *demo) checkNothingIsReported(ctx context.Context) error {
 		return fmt.Errorf("want no finding, got %s", output)
 	}
 	return nil
-}
-
-func TestDemo_ExplainsMissingJava(t *testing.T) {
-	var out strings.Builder
-	d := &demo{env: &testenv.Env{}, out: &out}
-	d.printComponents(testenv.ClouddriverChoice{Release: testenv.NoClouddriver, Missing: errors.New("no JDK")})
-	must.NoError(t, d.showDoctor(t.Context()))
-	expectOutput(t, out.String(), "without the plugin", "no JDK", "The plugin did not run")
 }
 
 func expectOutput(t *testing.T, output string, wanted ...string) {

@@ -12,15 +12,9 @@ import (
 // doctorTimeout is how long an error may last. On a busy machine, the cache can lag briefly.
 const doctorTimeout = time.Minute
 
-// showDoctor prints the output of "fairlead doctor", and explains its findings. It returns an error unless the command
-// passes.
+// showDoctor prints the output of "fairlead doctor". It returns an error unless the command passes.
 func (d *demo) showDoctor(ctx context.Context) error {
 	fmt.Fprintln(d.out)
-	if d.env.Clouddriver == nil {
-		d.printStep("doctor", "The plugin did not run, so fairlead doctor and the console report it as not connected.")
-		return nil
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
 	var report string
@@ -36,8 +30,5 @@ func (d *demo) showDoctor(ctx context.Context) error {
 	d.printStep("doctor", "fairlead doctor passes:")
 	d.printIndented(report)
 	d.printStep("console", fmt.Sprintf("The Rollouts page shows the bad release of %q and its rollback.", scenario.FleetApp))
-	if d.env.HasRealClouddriver() {
-		d.printStep("", "The demo runs no Orca, so the warning groups-orca is expected.")
-	}
 	return nil
 }

@@ -5,19 +5,21 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/fairlead/fairlead/integration/internal/orca"
 	"github.com/fairlead/fairlead/internal/testing/scenario"
 )
 
 // deployGoodRelease creates a group of five clusters, and rolls out the first release.
-func deployGoodRelease(ctx context.Context, fleet *scenario.Fleet) error {
+func (d *demo) deployGoodRelease(ctx context.Context, fleet *scenario.Fleet) error {
 	if err := fleet.SetGroup(ctx, true); err != nil {
 		return err
 	}
-	failure, err := fleet.Deploy(ctx, scenario.GoodImage)
-	if failure != "" {
-		return errors.New(failure)
-	}
+	_, err := d.orca.RunToSuccess(ctx, scenario.FleetApp, fleetStage(scenario.GoodImage))
 	return err
+}
+
+func fleetStage(image string) map[string]any {
+	return orca.DeployStage(scenario.FleetGroup, scenario.FleetApp, scenario.FleetManifest(image))
 }
 
 // showFleetRollout shows the good release, and deploys a bad one. It returns an error unless the clusters' API servers
@@ -45,14 +47,14 @@ func (d *demo) showBadRelease(ctx context.Context, fleet *scenario.Fleet, before
 	d.printStep("diff", "fairlead diff shows what the next release would change:")
 	d.printIndented(diff)
 	d.printStep("rollout", "Deploying that release, whose container crashes:")
-	failure, err := fleet.Deploy(ctx, scenario.BadImage)
+	execution, err := d.orca.Run(ctx, scenario.FleetApp, fleetStage(scenario.BadImage))
 	if err != nil {
 		return err
 	}
-	if failure == "" {
+	if execution.Status == orca.Succeeded {
 		return errors.New("the rollout of a crashing image succeeded")
 	}
-	d.printIndented(failure)
+	d.printIndented(execution.ErrorText())
 	after, err := fleet.AwaitGoodRelease(ctx)
 	if err != nil {
 		return err

@@ -1,6 +1,5 @@
-// Command demo starts a complete environment and demonstrates the main scenario: a deploy through the plugin reaches a
-// cluster through its agent and appears in the cache, a broken deploy fails with its reason, and a bad release to five
-// clusters is rolled back after it fails in the canary. Without a Clouddriver, the plugin runs in testenv/host.
+// Command demo runs pipelines through a real Orca and Clouddriver. One deploys an application through an agent and
+// through a built-in account, one fails with its cause, and one rolls back a bad release to five clusters.
 package main
 
 import (
@@ -37,11 +36,6 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	choice, err := testenv.ChooseClouddriver(ctx, os.Getenv("CLOUDDRIVER"), os.Stderr)
-	if err != nil {
-		return err
-	}
-
 	keep := os.Getenv("KEEP") != ""
 	dir := os.Getenv("DIR")
 	if dir == "" {
@@ -49,8 +43,7 @@ func run(ctx context.Context) error {
 			return err
 		}
 	}
-	cluster := cmp.Or(os.Getenv("CLUSTER"), testenv.FastestCluster)
-	options := newOptions(choice.Release, cluster, os.Getenv("COMPARE") != "")
+	options := newOptions(os.Getenv("CLOUDDRIVER"), cmp.Or(os.Getenv("CLUSTER"), testenv.EmbeddedCluster))
 	options.Dir = dir
 	options.Progress = os.Stderr
 	options.DiesWithParent = !keep
@@ -68,11 +61,7 @@ func run(ctx context.Context) error {
 	}
 
 	// "make demo" puts the CLI next to this program.
-	d := &demo{env: env, cli: filepath.Join(filepath.Dir(self), "fairlead"), out: os.Stdout}
-	d.printComponents(choice)
-	if os.Getenv("COMPARE") != "" && !env.HasRealClouddriver() {
-		d.printStep("compare", "Skipped, because COMPARE=1 needs a real Clouddriver.")
-	}
+	d := newDemo(env, filepath.Join(filepath.Dir(self), "fairlead"), os.Stdout)
 	err = d.run(ctx)
 	if ctx.Err() != nil {
 		err = errInterrupted // any other error is a result of the interrupt

@@ -1,73 +1,47 @@
 package differential
 
 import (
-	"context"
+	"crypto/tls"
+	"encoding/json"
 	"flag"
-	"fmt"
-	"maps"
-	"slices"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-	"golang.org/x/sync/errgroup"
+	admissionv1 "k8s.io/api/admission/v1"
+	registrationv1 "k8s.io/api/admissionregistration/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/cert"
 
-	"github.com/fairlead/fairlead/integration/internal/orca"
+	"github.com/fairlead/fairlead/agent/deploy"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/seed"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 const (
 	defaultPipelines = 200
-	pipelineTimeout  = 15 * time.Minute
-	// settleTimeout is how long the objects may differ after both pipelines have ended.
-	settleTimeout = 2 * time.Minute
+	// webhookDelay is the delay in a namespace with slowWebhookLabel.
+	webhookDelay = 2 * time.Second
 )
 
 // Each seed runs up to six pods, and a node holds 110.
 var maxConcurrentSeeds = flag.Int("concurrent-cases", 16, "how many seeds run at the same time")
-
-// difference is an intended difference: a wrong result of a built-in account that an agent account does not repeat.
-// The manual lists them in docs/reference/health-rules.md.
-type difference struct {
-	name string
-	// builtInStatus and builtInError describe the wrong result.
-	builtInStatus, builtInError string
-}
-
-var (
-	outdatedFailure = difference{"a repair fails with the previous release's deadline", failed, "progress deadline"}
-	brokenButStable = difference{"a crashing container counts as stable", succeeded, ""}
-)
-
-func (d *difference) explains(builtIn orca.Stage) bool {
-	return d != nil && builtIn.Status == d.builtInStatus && strings.Contains(errorOf(builtIn), d.builtInError)
-}
-
-func errorOf(stage orca.Stage) string {
-	return (&orca.Execution{Stages: []orca.Stage{stage}}).ErrorText()
-}
 
 func TestPipelines_MatchTheBuiltInAccount(t *testing.T) {
 	if *maxConcurrentSeeds < 1 {
 		t.Fatalf("-concurrent-cases is %d: set it to at least 1", *maxConcurrentSeeds)
 	}
 	seeds := longPipelinesFirst(seed.Consecutive(t, defaultPipelines))
-	s := newSuite(t)
-	totals := &tally{counts: map[string]int{}}
-	var running errgroup.Group
-	running.SetLimit(*maxConcurrentSeeds)
-	for _, n := range seeds {
-		running.Go(func() error {
-			name := fmt.Sprintf("%d-%s", n, generate(n, target{}).scenario)
-			t.Run(name, func(t *testing.T) { s.compare(t, n, totals) })
-			return nil
-		})
-	}
-	must.NoError(t, running.Wait())
-	t.Log("\n" + totals.String())
+	s := newSuite(t, startEnvironment(t))
+	s.limitAgentToDefaultRole(t)
+	s.installSlowWebhook(t)
+	s.compareAll(t, seeds, *maxConcurrentSeeds)
 }
 
 // longPipelinesFirst orders seeds so that no long pipeline runs alone at the end.
@@ -83,87 +57,90 @@ func longPipelinesFirst(seeds []uint64) []uint64 {
 	return append(long, short...)
 }
 
-// compare runs the pipeline of a seed on both accounts at the same time.
-func (s *suite) compare(t *testing.T, n uint64, totals *tally) {
-	defer func() {
-		if t.Failed() {
-			t.Logf("to repeat: %s FAIRLEAD_TEST_SETUP=1 go test -v -timeout 0 ./integration/differential", seed.Only(n))
-		}
-	}()
-	ctx := must.Context(t, pipelineTimeout)
-	cluster := s.env.Clusters[0]
-	builtIn := generate(n, target{cluster.StockAccount, fmt.Sprintf("seed-%d-built-in", n), cluster.Image})
-	agent := generate(n, target{cluster.Account, fmt.Sprintf("seed-%d-agent", n), cluster.Image})
-
-	builtInID := s.start(ctx, t, builtIn)
-	agentID := s.start(ctx, t, agent)
-	builtInRun, err := s.orca.Wait(ctx, builtInID, (*orca.Execution).Finished)
-	must.NoError(t, err)
-	agentRun, err := s.orca.Wait(ctx, agentID, (*orca.Execution).Finished)
-	must.NoError(t, err)
-
-	totals.add("pipelines: " + agent.scenario)
-	for i, step := range agent.steps {
-		totals.add("stages: " + checkStage(t, step, builtInRun.Stage(i), agentRun.Stage(i)))
-	}
-	if diff := s.awaitEqualObjects(ctx, t, builtIn.namespace, agent.namespace); diff != "" {
-		t.Errorf("the objects differ (-built-in +agent):\n%s", diff)
-	}
-}
-
-// checkStage compares both results of a step with the expected one, and returns the outcome for the summary.
-func checkStage(t *testing.T, s step, builtIn, agent orca.Stage) string {
+func startEnvironment(t *testing.T) *testenv.Env {
 	t.Helper()
-	t.Logf("%s: built-in %s, agent %s", s.name, builtIn.Status, agent.Status)
-	switch {
-	case agent.Status != s.want || !strings.Contains(errorOf(agent), s.agentError):
-		t.Errorf("%s: want %s %s on the agent account, got %s: %s", s.name, s.want, s.agentError, agent.Status,
-			errorOf(agent))
-		return "wrong on the agent account"
-	case builtIn.Status == s.want:
-		return "equal, " + s.want
-	case s.difference.explains(builtIn):
-		return "intended difference: on the built-in account, " + s.difference.name
-	}
-	t.Errorf("%s: want %s on the built-in account, got %s: %s", s.name, s.want, builtIn.Status, errorOf(builtIn))
-	return "wrong on the built-in account"
+	return testenv.UpWithNode(t, testenv.Options{
+		Stock: true, Orca: true, Fiat: true,
+		ProgramEnv: []string{
+			"FAIRLEAD_HEALTH_FAIL_AFTER=" + installedFailAfter.String(),
+			"FAIRLEAD_ACCOUNTS_REQUIRE_MOVE_APPROVAL=true",
+			"FAIRLEAD_ACCOUNTS_REQUIRE_NAMED_OWNERS=true",
+			"FAIRLEAD_METRICS_SUMMARIZE_AGENTS=true",
+		},
+		Configure: func(config object) {
+			for _, account := range config["kubernetes"].(object)["accounts"].([]any) {
+				delete(account.(object), "namespaces")
+				// No stage reads the cache, and a caching cycle runs kubectl for every namespace.
+				account.(object)["cacheThreads"] = 0
+			}
+		},
+	})
 }
 
-// awaitEqualObjects returns "" as soon as two namespaces have equal objects, or their difference after settleTimeout.
-func (s *suite) awaitEqualObjects(ctx context.Context, t *testing.T, builtInNamespace, agentNamespace string) string {
+// limitAgentToDefaultRole replaces the agent's cluster-admin binding with the role that "agent join" grants.
+func (s *suite) limitAgentToDefaultRole(t *testing.T) {
 	t.Helper()
-	deadline := time.Now().Add(settleTimeout)
-	for {
-		builtIn, err := s.readObjects(ctx, builtInNamespace)
-		must.NoError(t, err)
-		agent, err := s.readObjects(ctx, agentNamespace)
-		must.NoError(t, err)
-		diff := cmp.Diff(builtIn, agent)
-		if diff == "" || time.Now().After(deadline) {
-			return diff
-		}
-		time.Sleep(2 * time.Second)
+	manifests, err := deploy.Manifests.ReadFile("kustomize/components/rbac-deploy/rbac.yaml")
+	must.NoError(t, err)
+	roleManifest, _, _ := strings.Cut(string(manifests), "\n---\n")
+	role := &rbacv1.ClusterRole{}
+	must.NoError(t, safeyaml.UnmarshalObject([]byte(roleManifest), role))
+	_, err = s.kube.RbacV1().ClusterRoles().Create(t.Context(), role, metav1.CreateOptions{})
+	must.NoError(t, err)
+
+	bindings := s.kube.RbacV1().ClusterRoleBindings()
+	admin, err := bindings.Get(t.Context(), s.env.Clusters[0].Namespace+"-fairlead-agent", metav1.GetOptions{})
+	must.NoError(t, err)
+	_, err = bindings.Create(t.Context(), &rbacv1.ClusterRoleBinding{
+		ObjectMeta: metav1.ObjectMeta{Name: role.Name}, Subjects: admin.Subjects,
+		RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role.Name},
+	}, metav1.CreateOptions{})
+	must.NoError(t, err)
+	must.NoError(t, bindings.Delete(t.Context(), admin.Name, metav1.DeleteOptions{}))
+}
+
+// installSlowWebhook makes the Deployment controller react late in the namespaces with slowWebhookLabel.
+func (s *suite) installSlowWebhook(t *testing.T) {
+	t.Helper()
+	server := httptest.NewUnstartedServer(http.HandlerFunc(admitSlowly))
+	address := s.env.Node.Expose(t, server.Listener.Addr().String())
+	certificate, key, err := cert.GenerateSelfSignedCertKey("webhook", []net.IP{address.IP}, nil)
+	must.NoError(t, err)
+	pair, err := tls.X509KeyPair(certificate, key)
+	must.NoError(t, err)
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+
+	webhook := registrationv1.ValidatingWebhook{
+		Name:                    "slow.example.com",
+		ClientConfig:            registrationv1.WebhookClientConfig{URL: new("https://" + address.String())},
+		AdmissionReviewVersions: []string{"v1"},
+		SideEffects:             new(registrationv1.SideEffectClassNone),
+		NamespaceSelector:       &metav1.LabelSelector{MatchLabels: map[string]string{slowWebhookLabel: "true"}},
+		Rules: []registrationv1.RuleWithOperations{{
+			Operations: []registrationv1.OperationType{registrationv1.Create, registrationv1.Update},
+			Rule: registrationv1.Rule{
+				APIGroups: []string{"apps"}, APIVersions: []string{"v1"}, Resources: []string{"replicasets"},
+			},
+		}},
 	}
+	webhook.ClientConfig.CABundle = certificate
+	_, err = s.kube.AdmissionregistrationV1().ValidatingWebhookConfigurations().Create(t.Context(),
+		&registrationv1.ValidatingWebhookConfiguration{
+			ObjectMeta: metav1.ObjectMeta{Name: webhook.Name}, Webhooks: []registrationv1.ValidatingWebhook{webhook},
+		}, metav1.CreateOptions{})
+	must.NoError(t, err)
 }
 
-// tally counts outcomes. It is safe for concurrent use.
-type tally struct {
-	mu     sync.Mutex
-	counts map[string]int
-}
-
-func (t *tally) add(outcome string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.counts[outcome]++
-}
-
-func (t *tally) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	var text strings.Builder
-	for _, outcome := range slices.Sorted(maps.Keys(t.counts)) {
-		fmt.Fprintf(&text, "%5d %s\n", t.counts[outcome], outcome)
+func admitSlowly(w http.ResponseWriter, r *http.Request) {
+	var review admissionv1.AdmissionReview
+	if err := json.NewDecoder(r.Body).Decode(&review); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
 	}
-	return text.String()
+	time.Sleep(webhookDelay)
+	review.Response = &admissionv1.AdmissionResponse{UID: review.Request.UID, Allowed: true}
+	review.Request = nil
+	_ = json.NewEncoder(w).Encode(review) // The API server reports a missing response.
 }

@@ -22,14 +22,13 @@ const (
 // TestDeploy_WithOnlyTheCore runs the deploys through a bridge and a plugin that contain no optional part.
 func TestDeploy_WithOnlyTheCore(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{
-		Clouddriver: testenv.PluginHost, Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,
-		ConfigureAgent: cacheFullManifests,
+		Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,
 		Programs: map[string]string{
 			testenv.PluginProgram: buildCorePlugin(t),
 			testenv.BridgeProgram: buildCoreBridge(t),
 		},
 	})
-	testHostDeploys(t, env, hostClient{db: openDB(t, env)}, newApplication(t, env, "storefront"))
+	testDeploys(t, env, newApplication(t, env, storefrontApp))
 }
 
 // buildCoreBridge returns the path of a bridge that links only the directories core and base.

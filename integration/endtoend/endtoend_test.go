@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,12 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
+// These are the applications of testDeploys.
+const (
+	storefrontApp = "storefront"
+	deletedApp    = "shortlived"
+)
+
 func TestEndToEnd_ThroughClouddriver(t *testing.T) {
 	versions := matrix.Select(t, testenv.AvailableVersions(t))
 	newest := versions[len(versions)-1]
@@ -25,38 +32,46 @@ func TestEndToEnd_ThroughClouddriver(t *testing.T) {
 	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
 			env := testenv.UpForTest(t, testenv.Options{Clouddriver: version})
-			s := newApplication(t, env, "storefront")
-			ctx := must.Context(t, 2*time.Minute)
-
-			_, err := s.Deploy(ctx, s.Manifests(3, "one")...)
-			must.NoError(t, err)
-			_, _, err = s.AwaitViews(ctx, scenario.Running(3))
-			must.NoError(t, err)
-			expectLiveResources(ctx, t, s, s.App+"-settings-v000")
-			must.NoError(t, checkRows(ctx, openDB(t, env), s, 3))
-
-			must.NoError(t, s.ScaleDirectly(ctx, 5))
-			_, _, err = s.AwaitViews(ctx, scenario.Running(5))
-			must.NoError(t, err)
-			_, err = scenario.AwaitFinding(ctx, env, "plugin-self-check", "ok")
-			must.NoError(t, err)
-			_, err = scenario.AwaitFinding(must.Context(t, 2*time.Minute), env, "database-shared", "ok")
-			must.NoError(t, err)
-
+			s := newApplication(t, env, storefrontApp)
+			testDeploys(t, env, s)
+			testSelfCheck(t, env)
 			if testenv.DefaultDatabase() == testenv.PostgresDatabase {
 				t.Run("a task keeps its result if its rows are out of order", func(t *testing.T) { testTaskOrder(t, env, s) })
 			}
 			if version == newest {
-				t.Run("second deploy makes a new version of the ConfigMap",
-					func(t *testing.T) { testSecondDeploy(t, env, s) })
-				t.Run("delete", func(t *testing.T) { testDelete(t, env, newApplication(t, env, "shortlived")) })
-				t.Run("faults", func(t *testing.T) { testFaults(t, env, clouddriverClient{}, s) })
+				t.Run("faults", func(t *testing.T) { testFaults(t, env, s) })
 				t.Run("secrets", func(t *testing.T) { testNoSecretLeaks(t, env) })
 			}
 		})
 	}
 	if matrix.Full() { // This test needs a second environment.
 		t.Run("bridge on another database", func(t *testing.T) { testOtherDatabase(t, newest) })
+	}
+}
+
+// testDeploys deploys, changes and deletes applications, and checks the cluster and the cache after each step.
+func testDeploys(t *testing.T, env *testenv.Env, s *scenario.Application) {
+	ctx := must.Context(t, 3*time.Minute)
+	_, err := s.Deploy(ctx, s.Manifests(3, "one")...)
+	must.NoError(t, err)
+	_, _, err = s.AwaitViews(ctx, scenario.Running(3))
+	must.NoError(t, err)
+	expectLiveResources(ctx, t, s, s.App+"-settings-v000")
+	must.NoError(t, checkRows(ctx, openDB(t, env), s, 3))
+
+	must.NoError(t, s.ScaleDirectly(ctx, 5))
+	_, _, err = s.AwaitViews(ctx, scenario.Running(5))
+	must.NoError(t, err)
+
+	t.Run("second deploy makes a new version of the ConfigMap", func(t *testing.T) { testSecondDeploy(t, env, s) })
+	t.Run("delete", func(t *testing.T) { testDelete(t, env, newApplication(t, env, deletedApp)) })
+}
+
+// testSelfCheck waits until the plugin reports that all of its hooks work, and that Clouddriver reads the bridge's rows.
+func testSelfCheck(t *testing.T, env *testenv.Env) {
+	for _, check := range []string{"plugin-self-check", "database-shared"} {
+		_, err := scenario.AwaitFinding(must.Context(t, 3*time.Minute), env, check, "ok")
+		must.NoError(t, err)
 	}
 }
 
@@ -147,16 +162,20 @@ func testDelete(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	awaitRowsDeleted(ctx, t, env, s)
 }
 
-// awaitRowsDeleted waits until Clouddriver's tables have no row or link of the application.
+// awaitRowsDeleted waits until Clouddriver's tables have no row or link of the application in its account.
 func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Helper()
 	db := openDB(t, env)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		for _, table := range []string{"deployment", "replicaSet", "pod", "service", "applications", "clusters",
 			"replicaSet_rel", "deployment_rel", "service_rel", "applications_rel", "clusters_rel"} {
+			writer, writers := "agent", s.Account+"/%"
+			if strings.HasSuffix(table, "_rel") {
+				writer, writers = "rel_agent", "%:"+writers
+			}
 			var n int
-			if err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_"+table+" WHERE id LIKE ?",
-				"%"+s.App+"%").Scan(&n); err != nil {
+			if err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_"+table+" WHERE id LIKE ? AND "+writer+" LIKE ?",
+				"%"+s.App+"%", writers).Scan(&n); err != nil {
 				return err
 			}
 			if n > 0 {

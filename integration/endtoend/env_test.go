@@ -1,6 +1,8 @@
-// Package endtoend is the end-to-end test. A deploy through a real Clouddriver reaches a real API server through an
-// agent and appears in the cached views, and failures along the way are reported clearly. The same test also runs
-// through the plugin host, so that it works on a machine without a Clouddriver.
+// Package endtoend checks the main job on a real Spinnaker. A deploy reaches a real API server through an agent and
+// appears in the cached views, and failures along the way are reported clearly.
+//
+// TestSpinnaker_ starts five services with authorization, and is the gate's test. TestEndToEnd_ starts only
+// Clouddriver, so that it can cover each release and database.
 package endtoend
 
 import (
@@ -16,11 +18,8 @@ import (
 // newApplication returns an application in the account of the environment's first cluster, and creates its namespace.
 func newApplication(t *testing.T, env *testenv.Env, app string) *scenario.Application {
 	t.Helper()
-	s := &scenario.Application{Kube: kubeClient(t, env), Account: env.Clusters[0].Account, App: app,
-		Namespace: "shop-" + app}
-	if env.Clouddriver != nil {
-		s.REST = env.REST()
-	}
+	s := &scenario.Application{REST: env.RESTAs(testenv.DeveloperUser), Kube: kubeClient(t, env),
+		Account: env.Clusters[0].Account, App: app, Namespace: "shop-" + app}
 	if err := s.EnsureNamespace(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -15,10 +15,10 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func testFaults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
+func testFaults(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Run("deploy of an unknown kind reports the kind", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
-		err := c.deploy(ctx, s, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
+		_, err := s.Deploy(ctx, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
 			"metadata": map[string]any{"name": "g", "namespace": s.Namespace}})
 		wantTaskError(t, err, "no matches for kind", "Gizmo")
 	})
@@ -26,14 +26,14 @@ func testFaults(t *testing.T, env *testenv.Env, c client, s *scenario.Applicatio
 		ctx := must.Context(t, time.Minute)
 		bad := s.Manifests(1, "one")[1]
 		bad["metadata"].(map[string]any)["name"] = "Not_A_Name"
-		err := c.deploy(ctx, s, bad)
+		_, err := s.Deploy(ctx, bad)
 		wantTaskError(t, err, "Not_A_Name", "invalid")
 	})
 	t.Run("deploy to an account that nobody serves", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		other := *s
 		other.Account = "nobody"
-		err := c.deploy(ctx, &other, other.Manifests(1, "one")...)
+		_, err := other.Deploy(ctx, other.Manifests(1, "one")...)
 		if err == nil || !strings.Contains(err.Error(), "nobody") {
 			t.Errorf("error %v, want one that names the account", err)
 		}
@@ -44,16 +44,17 @@ func testFaults(t *testing.T, env *testenv.Env, c client, s *scenario.Applicatio
 		must.NoError(t, env.Stop(ctx, "agent", 0, true))
 		manifest := map[string]any{"apiVersion": "v1", "kind": "ServiceAccount",
 			"metadata": map[string]any{"name": "made-while-away", "namespace": s.Namespace}}
-		err := c.deploy(ctx, s, manifest)
+		_, err := s.Deploy(ctx, manifest)
 		wantTaskError(t, err, `agent for account "`+s.Account+`" is not connected`, "nothing was changed")
-		must.NoError(t, c.readCache(ctx, s)) // the cache stays readable while the agent is disconnected
+		_, err = s.Views(ctx)
+		must.NoError(t, err) // the cache stays readable while the agent is disconnected
 		must.NoError(t, env.Start(ctx, "agent", 0))
 		awaitAttached(ctx, t, env, allKinds)
 		_, err = s.Kube.CoreV1().ServiceAccounts(s.Namespace).Get(ctx, "made-while-away", metav1.GetOptions{})
 		if !apierrors.IsNotFound(err) {
 			t.Errorf("the object of the failed deploy is there or cannot be read: %v", err)
 		}
-		expectWorking(ctx, t, c, s)
+		expectWorking(ctx, t, s)
 	})
 	t.Run("Clouddriver that starts without its bridge keeps its accounts and recovers", func(t *testing.T) {
 		ctx := must.Context(t, 4*time.Minute)
@@ -66,7 +67,7 @@ func testFaults(t *testing.T, env *testenv.Env, c client, s *scenario.Applicatio
 		}
 		must.NoError(t, env.Start(ctx, "bridge", 0))
 		awaitAttached(ctx, t, env, 0)
-		expectWorking(ctx, t, c, s)
+		expectWorking(ctx, t, s)
 	})
 }
 

@@ -46,19 +46,20 @@ func awaitAttached(ctx context.Context, t *testing.T, env *testenv.Env, kinds in
 }
 
 // expectWorking checks that a read through the agent succeeds and that a change reaches the cache.
-func expectWorking(ctx context.Context, t *testing.T, c client, s *scenario.Application) {
+func expectWorking(ctx context.Context, t *testing.T, s *scenario.Application) {
 	t.Helper()
-	var manifest map[string]any
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) (err error) {
-		manifest, err = c.getDeployment(ctx, s)
-		return err
+	var response struct{ Manifest map[string]any }
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+		return s.REST.Get(ctx, "/manifests/"+s.Account+"/"+s.Namespace+"/deployment%20"+s.App+"-web", &response)
 	}))
-	if manifest["kind"] != "Deployment" {
-		t.Errorf("reading the Deployment returned %v", manifest)
+	if response.Manifest["kind"] != "Deployment" {
+		t.Errorf("reading the Deployment returned %v", response.Manifest)
 	}
+
 	value := fmt.Sprint(time.Now().UnixNano())
 	must.NoError(t, s.SetLabel(ctx, value))
-	must.NoError(t, c.awaitLabel(ctx, s, value))
+	_, err := s.AwaitLabel(ctx, value)
+	must.NoError(t, err)
 }
 
 // testSingleConnection checks that the agent has exactly one TCP connection to the bridge's agent port.

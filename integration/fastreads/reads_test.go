@@ -89,7 +89,7 @@ func (f *fixture) checkNoFallback(t *testing.T) {
 
 func TestFastReads_MatchClouddriver(t *testing.T) {
 	forEachSetup(t, testenv.Options{
-		Stock: true, FiatIfAvailable: true, ExtraClusters: []string{"east", "east-1", restrictedAccount},
+		Stock: true, Fiat: true, ExtraClusters: []string{"east", "east-1", restrictedAccount},
 		Permissions: map[string]testenv.Permissions{
 			restrictedAccount: {Read: []string{testenv.OpsRole}, Write: []string{testenv.OpsRole}}},
 		Configure: func(config map[string]any) {

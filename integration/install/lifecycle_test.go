@@ -61,7 +61,7 @@ func newFleet(t *testing.T) *fleet {
 	).Replace(readFile(t, filepath.Join(lifecycleExamples, "fairlead-bridge.yml"))))
 	names := []string{"127.0.0.1", "localhost", testenv.NodeIP}
 	config["agents"] = map[string]any{"tls": map[string]any{"names": names}}
-	env := testenv.UpForTest(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Orca: true, FiatIfAvailable: true,
+	env := testenv.UpForTest(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Orca: true, Fiat: true,
 		ExtraClusters:   []string{permanentMember},
 		ConfigureBridge: func(bridge map[string]any) { deepMerge(bridge, config) }})
 	admin, err := env.Bridges[0].AdminClient()

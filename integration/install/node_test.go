@@ -68,9 +68,7 @@ func newNodeInstall(t *testing.T) *nodeInstall {
 	versions := testenv.AvailableVersions(t)
 	var err error
 	n.clouddriver, err = testenv.FindClouddriver(t.Context(), versions[len(versions)-1], io.Discard)
-	if !testenv.IsClouddriverMissing(err) {
-		must.NoError(t, err)
-	}
+	testenv.SkipIfMissing(t, "Clouddriver", err)
 	t.Cleanup(func() {
 		if t.Failed() {
 			cmd := exec.Command("bash", "-c", "kubectl get pods,services -A -o wide; kubectl events -A --types=Warning; "+
@@ -82,8 +80,6 @@ func newNodeInstall(t *testing.T) *nodeInstall {
 	})
 	return n
 }
-
-func (n *nodeInstall) hasClouddriver() bool { return n.clouddriver.ClassPath != "" }
 
 // awaitRollout waits until a Deployment of Spinnaker's namespace is ready, and its old pods are gone.
 func (n *nodeInstall) awaitRollout(name string) {
@@ -154,15 +150,7 @@ func (n *nodeInstall) deployApplication(ctx context.Context, app *scenario.Appli
 	container["image"] = n.cluster.Clusters[0].Image
 	container["command"] = strings.Fields("httpd -f -p 8080 -h /settings")
 	container["readinessProbe"] = map[string]any{"httpGet": map[string]any{"path": "/setting", "port": 8080}}
-	if n.hasClouddriver() {
-		n.deployWithClouddriver(ctx, app, manifests)
-		return
-	}
-	for _, manifest := range manifests {
-		n.shell("PATH=bin:$PATH fairlead kubectl " + app.Account + " -- apply -o json -f - <<'END'\n" +
-			asYAML(n.t, manifest) + "END")
-	}
-	n.shell("kubectl rollout status --timeout=3m -n " + app.Namespace + " deployment/" + app.App + "-web")
+	n.deployWithClouddriver(ctx, app, manifests)
 }
 
 // deployWithClouddriver makes the calls of a Deploy (Manifest) stage, and waits for the pod to appear in the cache.

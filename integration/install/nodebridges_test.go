@@ -26,9 +26,6 @@ func (n *nodeInstall) switchToStandalone() {
 
 // testBridgeRestarts replaces the bridge pods while Clouddriver reads and deploys through both agents.
 func (n *nodeInstall) testBridgeRestarts(t *testing.T) {
-	if !n.hasClouddriver() {
-		testenv.RequireClouddriver(t, testenv.DefaultClouddriver)
-	}
 	defer func(parent *testing.T) { n.t = parent }(n.t)
 	n.t = t
 	var clients sync.WaitGroup

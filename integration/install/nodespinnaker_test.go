@@ -52,9 +52,7 @@ func (n *nodeInstall) prepareDatabase() string {
 	statements := []string{
 		"GRANT ALL ON clouddriver.* TO clouddriver_service@'127.0.0.1' IDENTIFIED BY 'password-from-base'",
 		"GRANT ALL ON clouddriver.* TO clouddriver_migrate@'127.0.0.1' IDENTIFIED BY 'password-from-base'",
-	}
-	if n.hasClouddriver() {
-		statements = append(statements, "DROP TABLE cats_v1_resource_template, cats_v1_rel_template")
+		"DROP TABLE cats_v1_resource_template, cats_v1_rel_template",
 	}
 	for _, statement := range statements {
 		_, err := db.ExecContext(t.Context(), statement)
@@ -65,22 +63,18 @@ func (n *nodeInstall) prepareDatabase() string {
 	return n.cluster.Node.Expose(t, config.Addr).String()
 }
 
-// pushClouddriver pushes an image of the provided Clouddriver, and returns its name. Without a Clouddriver, the image
-// is a fake that only passes the readiness probe.
+// pushClouddriver pushes an image of Clouddriver, and returns its name.
 func (n *nodeInstall) pushClouddriver() string {
 	t := n.t
 	image, err := crane.Pull(n.cluster.Clusters[0].Image, crane.WithContext(t.Context()))
 	must.NoError(t, err)
-	command := []string{"sh", "-c", "trap exit TERM; touch /tmp/health; httpd -f -p 7002 -h /tmp & wait"}
-	if n.hasClouddriver() {
-		layer, classPath := n.packClouddriver()
-		image, err = mutate.AppendLayers(image, layer)
-		must.NoError(t, err)
-		command = []string{"/opt/java/bin/java", "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-			"-Dcom.amazonaws.sdk.disableEc2Metadata=true", "-Daws.disableEc2Metadata=true", "-Duser.home=/tmp",
-			"-Dspring.config.additional-location=file:/opt/spinnaker/config/",
-			"-cp", classPath, n.clouddriver.ClouddriverMain}
-	}
+	layer, classPath := n.packClouddriver()
+	image, err = mutate.AppendLayers(image, layer)
+	must.NoError(t, err)
+	command := []string{"/opt/java/bin/java", "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
+		"-Dcom.amazonaws.sdk.disableEc2Metadata=true", "-Daws.disableEc2Metadata=true", "-Duser.home=/tmp",
+		"-Dspring.config.additional-location=file:/opt/spinnaker/config/",
+		"-cp", classPath, n.clouddriver.ClouddriverMain}
 	image, err = mutate.Config(image, v1.Config{Cmd: command, Env: []string{"PATH=/bin"}, WorkingDir: "/tmp"})
 	must.NoError(t, err)
 	name := n.cluster.Node.Registry + "/spinnaker/clouddriver:main-latest"

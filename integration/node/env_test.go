@@ -46,7 +46,8 @@ func startSuite(t *testing.T, up upFunc, options testenv.Options) *suite {
 	if *maxConcurrentCases < 1 {
 		t.Fatalf("-concurrent-cases is %d: set it to at least 1", *maxConcurrentCases)
 	}
-	if options.FiatIfAvailable = options.Orca; !options.Orca {
+	options.Fiat = options.Orca
+	if !options.Orca {
 		options.Clouddriver, options.WithoutKubectl = testenv.NoClouddriver, true
 	}
 	s := &suite{env: up(t, options), cli: testenv.Program(t, testenv.CLIProgram)}

@@ -50,7 +50,7 @@ const (
 )
 
 var sharedEnv = testenv.SharedEnv{Options: testenv.Options{
-	Cluster: testenv.EmbeddedCluster, Clusters: 3, Stock: true, Orca: true, FiatIfAvailable: true,
+	Cluster: testenv.EmbeddedCluster, Clusters: 3, Stock: true, Orca: true, Fiat: true,
 	Configure: func(config map[string]any) {
 		// No stage reads the cache, and a caching cycle of a stock account runs kubectl for every namespace.
 		for _, account := range config["kubernetes"].(map[string]any)["accounts"].([]any) {

@@ -67,7 +67,7 @@ func newRecordingSuite(t *testing.T) (*suite, *recording.Proxy) {
 		// Close would wait for the plugin's stream of accounts, which never ends.
 		must.NoError(t, server.Config.Close())
 	})
-	sharedEnv.Options.FiatIfAvailable = false // A recording must not depend on the services that are installed.
+	sharedEnv.Options.Fiat = false // The player has no users.
 	configure := sharedEnv.Options.Configure
 	sharedEnv.Options.Configure = func(config map[string]any) {
 		configure(config)

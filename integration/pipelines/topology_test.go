@@ -19,7 +19,7 @@ import (
 // in time only if role syncs reach Fiat.
 func TestProductionTopology(t *testing.T) {
 	// configureTopology runs keytool before the environment can skip the test.
-	testenv.SkipIfMissing(t, "an environment", testenv.CheckClouddriver(t.Context(), "", t.Output()))
+	testenv.RequireClouddriver(t, testenv.DefaultClouddriver)
 	replica := startFakeOrcaReplica(t)
 	p := startClouddriverPods(t, func(o *testenv.Options) { configureTopology(t, o, replica) })
 	t.Run("Fiat with mutual TLS", func(t *testing.T) {

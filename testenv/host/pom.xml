@@ -1,8 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!--
-  A host for the plugin's jar where no Clouddriver is, of what Maven Central has of one. These versions are the newest:
-  clouddriver-core 5.90.0 (Spinnaker 1.36), kork 7.254.0 and kork-credentials 7.251.0, all for javax and Spring Boot 2.7.
-  Of the generation for jakarta, and of clouddriver-kubernetes, Maven Central has nothing.
+  A fake Clouddriver that loads the plugin's jar within seconds, for tests that restart it many times. It has the
+  libraries that the plugin is compiled against, from Spinnaker 1.36.
 -->
 <project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">

@@ -1,4 +1,4 @@
-// Package orca runs pipelines through the REST API of a real Orca, for integration suites.
+// Package orca runs pipelines through the REST API of a real Orca, for the integration suites and the demo.
 //
 // Suites run pipelines as testenv.DeveloperUser, because an administrator passes every permission check.
 package orca
@@ -41,8 +41,10 @@ type Execution struct {
 // Stage is one stage of an execution.
 type Stage struct {
 	ID, RefID, Type, Status string
-	Outputs                 map[string]any
-	Context                 struct {
+	// StartTime and EndTime are in milliseconds since 1970.
+	StartTime, EndTime int64
+	Outputs            map[string]any
+	Context            struct {
 		Exception struct {
 			Details struct {
 				Error  string
@@ -63,6 +65,40 @@ type Stage struct {
 			Pods     []struct{ Name string }
 		}
 	}
+}
+
+// Duration returns how long a finished stage took.
+func (s Stage) Duration() time.Duration {
+	return time.Duration(s.EndTime-s.StartTime) * time.Millisecond
+}
+
+// DeployStage returns a Deploy (Manifest) stage.
+func DeployStage(account, application string, manifests ...map[string]any) map[string]any {
+	return map[string]any{
+		"type": "deployManifest", "cloudProvider": "kubernetes", "account": account, "source": "text",
+		"moniker": map[string]any{"app": application}, "manifests": manifests,
+	}
+}
+
+// Run runs a pipeline whose stages run in order, and returns its finished execution, even if that has failed.
+func (o *Client) Run(ctx context.Context, application string, stages ...map[string]any) (*Execution, error) {
+	id, err := o.Start(ctx, application, "deploy", stages...)
+	if err != nil {
+		return nil, err
+	}
+	return o.Wait(ctx, id, (*Execution).Finished)
+}
+
+// RunToSuccess is like Run, but returns an error unless the pipeline succeeds.
+func (o *Client) RunToSuccess(ctx context.Context, application string, stages ...map[string]any) (*Execution, error) {
+	execution, err := o.Run(ctx, application, stages...)
+	if err != nil {
+		return nil, err
+	}
+	if execution.Status != Succeeded {
+		return nil, fmt.Errorf("the pipeline of %s is %s", application, execution)
+	}
+	return execution, nil
 }
 
 // Start starts a pipeline whose stages run in order, and returns the ID of its execution.

@@ -115,7 +115,8 @@ func (f *Fleet) checkGroupReady(ctx context.Context) error {
 	return err
 }
 
-func fleetManifest(image string) map[string]any {
+// FleetManifest returns the Deployment of a release, with placeholders for the values of each cluster.
+func FleetManifest(image string) map[string]any {
 	labels := map[string]any{"app": FleetApp}
 	return map[string]any{
 		"apiVersion": "apps/v1", "kind": "Deployment",
@@ -140,17 +141,17 @@ func fleetManifest(image string) map[string]any {
 	}
 }
 
-// Deploy rolls out an image to the group, through a real Clouddriver if there is one and otherwise with the CLI. If
+// Deploy rolls out an image to the group, through Clouddriver if there is one and otherwise with the CLI. If
 // the rollout fails, Deploy returns the message that a user sees as failure.
 func (f *Fleet) Deploy(ctx context.Context, image string) (failure string, err error) {
-	if !f.Env.HasRealClouddriver() {
-		_, err := f.runCLI(ctx, fleetManifest(image), "kubectl", FleetGroup, "--", "apply", "-o", "json", "-f", "-")
+	if f.Env.Clouddriver == nil {
+		_, err := f.runCLI(ctx, FleetManifest(image), "kubectl", FleetGroup, "--", "apply", "-o", "json", "-f", "-")
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
 			return string(exit.Stderr), nil
 		}
 		return "", err
 	}
-	task, _, err := f.Env.REST().Run(ctx, testenv.Deploy(FleetGroup, FleetApp, fleetManifest(image)))
+	task, _, err := f.Env.REST().Run(ctx, testenv.Deploy(FleetGroup, FleetApp, FleetManifest(image)))
 	if err != nil || !task.Status.Failed {
 		return "", err
 	}
@@ -164,7 +165,7 @@ func (f *Fleet) Deploy(ctx context.Context, image string) (failure string, err e
 
 // Diff returns the output of "fairlead diff" for an image. It returns an error if the command finds no difference.
 func (f *Fleet) Diff(ctx context.Context, image string) (string, error) {
-	output, err := f.runCLI(ctx, fleetManifest(image), "diff", FleetGroup, "-f", "-")
+	output, err := f.runCLI(ctx, FleetManifest(image), "diff", FleetGroup, "-f", "-")
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 1 {
 		return output, nil
 	}

@@ -13,9 +13,8 @@ import (
 
 // Environment variables that select a Clouddriver.
 const (
-	repositoryVariable = "FAIRLEAD_CLOUDDRIVER_REPOSITORY"
-	homeVariable       = "FAIRLEAD_CLOUDDRIVER_HOME"
-	imageVariable      = "FAIRLEAD_CLOUDDRIVER_IMAGE"
+	homeVariable  = "FAIRLEAD_CLOUDDRIVER_HOME"
+	imageVariable = "FAIRLEAD_CLOUDDRIVER_IMAGE"
 )
 
 // Clouddriver is a Clouddriver installation on this machine.
@@ -24,7 +23,8 @@ type Clouddriver struct {
 	// (main-204).
 	Release    string
 	Generation Generation
-	// ClassPath includes the Kubernetes provider and SQL support. Main is the class to start.
+	// ClassPath includes the Kubernetes provider, SQL support and the default configuration. Main is the class to
+	// start.
 	ClassPath, Main string
 	// Source describes where the Clouddriver was found.
 	Source string
@@ -44,7 +44,8 @@ type candidate struct {
 	// tag is an alternative name that takes precedence over the version.
 	tag        string
 	generation Generation
-	classPath  func(ctx context.Context) (string, error)
+	// distribution may have to download the Clouddriver.
+	distribution func(ctx context.Context) (*Distribution, error)
 }
 
 // unavailableError explains why a source that the user did not configure has no Clouddriver.
@@ -55,29 +56,29 @@ func (a unavailableError) Error() string { return string(a) }
 // clouddriverSources returns the sources in search order.
 func (c *Cache) clouddriverSources() []clouddriverSource {
 	var all []clouddriverSource
-	if value := os.Getenv(repositoryVariable); value != "" {
-		all = append(all, clouddriverSource{repositoryVariable + "=" + value,
-			func(context.Context, string) ([]candidate, error) {
-				return c.configuredRepositoryCandidates(value)
-			}})
-	}
-	if local := localRepository(); local != "" {
-		all = append(all, clouddriverSource{"the local Maven repository " + local,
-			func(context.Context, string) ([]candidate, error) {
-				return c.repositoryCandidates(local, local)
-			}})
-	}
 	for _, value := range filepath.SplitList(os.Getenv(homeVariable)) {
 		all = append(all, clouddriverSource{homeVariable + "=" + value, func(context.Context, string) ([]candidate,
 			error) {
 			return homeCandidates(value)
 		}})
 	}
-	return append(all, c.imageSource(os.Getenv(imageVariable)))
+	if image := os.Getenv(imageVariable); image != "" {
+		return append(all, c.imageSource(image), c.publishedSource())
+	}
+	return append(all, c.publishedSource(), c.imageSource(""))
+}
+
+// publishedSource returns the source of the release that Spinnaker has published to Maven Central.
+func (c *Cache) publishedSource() clouddriverSource {
+	published := candidate{version: PublishedRelease, generation: Jakarta,
+		distribution: func(ctx context.Context) (*Distribution, error) { return c.published(ctx, "clouddriver") }}
+	return clouddriverSource{"Maven Central", func(context.Context, string) ([]candidate, error) {
+		return []candidate{published}, nil
+	}}
 }
 
 // Clouddriver returns a release (1.38, 2026.2, 2026.2.3, main-204) from the first source that has it. An empty release
-// selects the newest. It returns a MissingError if no source has the release.
+// selects the newest that the user has provided, or else PublishedRelease. It returns a MissingError if no source has the release.
 func (c *Cache) Clouddriver(ctx context.Context, release string) (*Clouddriver, error) {
 	if err := CheckRelease(release); err != nil {
 		return nil, err
@@ -106,7 +107,7 @@ func (c *Cache) ClouddriverOrSameGeneration(ctx context.Context, release string)
 
 // ProvidedReleases returns the releases in all sources, oldest first. It pulls no official image.
 func (c *Cache) ProvidedReleases(ctx context.Context) ([]string, error) {
-	if err := c.Scope.RequireFull("Clouddriver"); err != nil {
+	if err := c.Scope.RequireSetup("Clouddriver"); err != nil {
 		return nil, err
 	}
 	var versions []version
@@ -134,7 +135,7 @@ func (c *Cache) ProvidedReleases(ctx context.Context) ([]string, error) {
 }
 
 func (c *Cache) find(ctx context.Context, release string, matches func(candidate) bool) (*Clouddriver, error) {
-	if err := c.Scope.RequireFull("Clouddriver"); err != nil {
+	if err := c.Scope.RequireSetup("Clouddriver"); err != nil {
 		return nil, err
 	}
 	var searched []string
@@ -160,10 +161,8 @@ func (c *Cache) find(ctx context.Context, release string, matches func(candidate
 	return nil, &MissingError{
 		Part:  "clouddriver",
 		Cause: errors.New(strings.Join(searched, "; ")),
-		Text: strings.TrimSpace("Clouddriver "+release) + " was not found. Set " +
-			repositoryVariable + " to a Maven repository, " + homeVariable + " to an unpacked distribution or " +
-			imageVariable +
-			" to an image, or run without Clouddriver (--clouddriver none). Searched",
+		Text: strings.TrimSpace("Clouddriver "+release) + " was not found. Set " + homeVariable +
+			" to an unpacked distribution or " + imageVariable + " to an image, or use " + PublishedRelease + ". Searched",
 	}
 }
 
@@ -179,15 +178,15 @@ func resolveCandidate(ctx context.Context, from clouddriverSource, o candidate) 
 	if o.version.compare(minVersion) < 0 {
 		return nil, fmt.Errorf("%s has Clouddriver %s, which is %s", from.name, o.version, tooOldMessage)
 	}
-	classPath, err := o.classPath(ctx)
+	distribution, err := o.distribution(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return &Clouddriver{
 		Release:    o.version.release(),
-		Generation: generationOf(filepath.SplitList(classPath), o.version),
-		ClassPath:  classPath,
-		Main:       "com.netflix.spinnaker.clouddriver.Main",
+		Generation: distribution.Generation,
+		ClassPath:  distribution.ClassPath,
+		Main:       distribution.Main,
 		Source:     from.name,
 	}, nil
 }

@@ -130,7 +130,7 @@ func TestImage_OfficialImageIsOptional(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	for release, want := range map[string]string{
-		"":          "ghcr.io/spinnaker/clouddriver:2026.2-latest",
+		"":          "ghcr.io/spinnaker/clouddriver:2026.4-latest",
 		"2026.2":    "ghcr.io/spinnaker/clouddriver:2026.2-latest",
 		"2026.2.3":  "ghcr.io/spinnaker/clouddriver:2026.2.3",
 		"2026.2-11": "ghcr.io/spinnaker/clouddriver:2026.2-11",

@@ -17,7 +17,7 @@ func newIsolatedCache(t *testing.T) *Cache {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("PATH", t.TempDir())
 	t.Setenv("FAIRLEAD_INSTALL", "no")
-	for _, variable := range []string{repositoryVariable, homeVariable, imageVariable, "MAVEN_ARGS", "MAVEN_OPTS"} {
+	for _, variable := range []string{homeVariable, imageVariable, "MAVEN_ARGS", "MAVEN_OPTS"} {
 		t.Setenv(variable, "")
 	}
 	return &Cache{Dir: t.TempDir()}
@@ -61,8 +61,8 @@ func TestClouddriver_FailsImmediatelyWithAdviceIfMissing(t *testing.T) {
 		t.Fatalf("error %v", err)
 	}
 	for _, word := range []string{
-		"Clouddriver 2026.2 was not found", repositoryVariable, homeVariable, imageVariable, "--clouddriver none",
-		"/.m2/repository has none", "docker not found",
+		"Clouddriver 2026.2 was not found", homeVariable, imageVariable, "Maven Central has " + PublishedRelease,
+		"docker not found",
 	} {
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("%q is not in: %v", word, err)
@@ -132,45 +132,16 @@ func TestClouddriver_OrdersJarsLikeStartScript(t *testing.T) {
 	}
 }
 
-func TestServiceOfRelease_SelectsAmongSeveralClouddrivers(t *testing.T) {
-	cache := newIsolatedCache(t)
-	homes := []string{fakeDistribution(t, "5.95.0", "2.7.18"), fakeDistribution(t, "2026.2.3", "3.5.16")}
-	t.Setenv(homeVariable, strings.Join(homes, string(filepath.ListSeparator)))
-
-	found, err := cache.ServiceOfRelease(t.Context(), "clouddriver", "2026.2.3")
-	if err != nil || found.Version != "2026.2.3" {
-		t.Errorf("got %+v and error %v, want 2026.2.3", found, err)
-	}
-	_, err = cache.ServiceOfRelease(t.Context(), "clouddriver", "2025.4.0")
-	if _, isMissing := errors.AsType[*MissingError](err); !isMissing || !strings.Contains(err.Error(), "2025.4.0") {
-		t.Errorf("got %v, want a missing release", err)
-	}
-}
-
-func TestClouddriver_SelectsNewestMatchingRelease(t *testing.T) {
-	cache := newIsolatedCache(t)
-	home, err := os.UserHomeDir()
-	if err != nil {
-		t.Fatal(err)
-	}
-	repository := filepath.Join(home, ".m2", "repository")
-	for _, version := range []string{"5.95.0", "2026.2.3", "5.90.2", "2026.1.2", "2026.2.10"} {
-		createFiles(t, repository, jarPath("clouddriver-web", version), jarPath("clouddriver-kubernetes", version))
-	}
-	// Maven Central has only some artifacts of newer releases, which do not make a complete Clouddriver.
-	createFiles(t, repository, jarPath("clouddriver-web", "2027.0.0"), jarPath("clouddriver-core", "2027.1.0"))
-	candidates, err := cache.repositoryCandidates(repository, repository)
-	if err != nil || len(candidates) != 5 {
-		t.Fatalf("%d offers: %v", len(candidates), err)
-	}
+func TestVersion_MatchesRequestedRelease(t *testing.T) {
+	available := []version{"5.95.0", "2026.2.3", "5.90.2", "2026.1.2", "2026.2.10"}
 	for requested, want := range map[string]version{
 		"": "2026.2.10", "2026.2": "2026.2.10", "2026.2.3": "2026.2.3", "2026.1": "2026.1.2",
 		"1.38": "5.95.0", "1.36.1": "5.90.2", "5.90": "5.90.2", "1.37": "none", "2026": "2026.2.10", "202": "none",
 	} {
 		newest := version("none")
-		for _, o := range candidates {
-			if o.version.matches(requested) && (newest == "none" || o.version.compare(newest) > 0) {
-				newest = o.version
+		for _, v := range available {
+			if v.matches(requested) && (newest == "none" || v.compare(newest) > 0) {
+				newest = v
 			}
 		}
 		if newest != want {
@@ -185,10 +156,12 @@ func TestClouddriver_FallsBackToSameGeneration(t *testing.T) {
 	if found, err := cache.ClouddriverOrSameGeneration(t.Context(), "1.38"); err != nil || found.Release != "1.36" {
 		t.Errorf("for 1.38: %+v, %v", found, err)
 	}
-	_, err := cache.ClouddriverOrSameGeneration(t.Context(), "2026.2")
+
+	t.Setenv(homeVariable, fakeDistribution(t, "2026.2.3", "3.5.16"))
+	_, err := cache.ClouddriverOrSameGeneration(t.Context(), "1.38")
 	var missing *MissingError
-	if !errors.As(err, &missing) || !strings.Contains(err.Error(), "has 1.36") {
-		t.Errorf("for 2026.2: %v", err)
+	if !errors.As(err, &missing) || !strings.Contains(err.Error(), "has 2026.2.3") {
+		t.Errorf("without the generation: %v", err)
 	}
 }
 
@@ -197,8 +170,6 @@ func TestClouddriver_ErrorNamesInvalidVariable(t *testing.T) {
 	withoutKubernetes, old := t.TempDir(), fakeDistribution(t, "7.3.0", "2.2.13.RELEASE")
 	createFiles(t, withoutKubernetes, "lib/clouddriver-web-5.95.0.jar")
 	for _, test := range []struct{ variable, value, want string }{
-		{repositoryVariable, "/no/such/place", "directory not found; set it to a directory with the Maven repository layout"},
-		{repositoryVariable, empty, "the repository has no Clouddriver with the Kubernetes provider (io/spinnaker/"},
 		{homeVariable, "/no/such/place",
 			"directory not found; set it to an unpacked Clouddriver distribution"},
 		{homeVariable, empty, "lib/clouddriver-web*.jar not found; set it to an unpacked"},
@@ -225,13 +196,13 @@ func TestClouddriver_ErrorNamesInvalidVariable(t *testing.T) {
 func TestProvidedReleases_ListsEverySupportedRelease(t *testing.T) {
 	cache := newIsolatedCache(t)
 	var homes []string
-	for _, version := range []string{"2026.4.3", "5.95.0", "7.3.0", "2026.2.3", "5.95.0"} {
+	for _, version := range []string{"5.95.0", "7.3.0", "2026.2.3", "5.95.0"} {
 		homes = append(homes, fakeDistribution(t, version, "3.5.16"))
 	}
 	t.Setenv(homeVariable, strings.Join(homes, ":"))
 
 	got, err := cache.ProvidedReleases(t.Context())
-	if want := "1.38 2026.2.3 2026.4.3"; strings.Join(got, " ") != want {
+	if want := "1.38 2026.2.3 " + PublishedRelease; strings.Join(got, " ") != want {
 		t.Errorf("got %v and error %v, want %s", got, err, want)
 	}
 }

@@ -66,12 +66,6 @@ func (c *Cache) Programs(ctx context.Context, programs ...Program) ([]string, er
 	return paths, nil
 }
 
-// Has reports whether all programs are cached.
-func (c *Cache) Has(ctx context.Context, programs ...Program) (bool, error) {
-	all, err := c.locatePrograms(ctx, programs)
-	return err == nil && !slices.ContainsFunc(all, func(p cachedProgram) bool { return !touch(p.path) }), err
-}
-
 func (c *Cache) locatePrograms(ctx context.Context, programs []Program) ([]cachedProgram, error) {
 	version, err := Run(ctx, c.Root, c.goEnv, "go", "env", "GOVERSION")
 	if err != nil {

@@ -119,3 +119,12 @@ func readClassPath(jar, repository string) (string, error) {
 	}
 	return "", fmt.Errorf("the manifest of %s has no Class-Path", jar)
 }
+
+func isClassPathComplete(classPath string) bool {
+	for _, jar := range filepath.SplitList(classPath) {
+		if _, err := os.Stat(jar); err != nil {
+			return false
+		}
+	}
+	return classPath != ""
+}

@@ -141,3 +141,8 @@ func (c *Cache) javaHomeEnv(ctx context.Context) ([]string, error) {
 	}
 	return []string{"JAVA_HOME=" + home}, nil
 }
+
+func exists(repository, path string) bool {
+	_, err := os.Stat(filepath.Join(repository, path))
+	return err == nil
+}

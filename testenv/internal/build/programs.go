@@ -69,8 +69,9 @@ func Demo() Program {
 	return Program{
 		Name:    "demo",
 		Package: "./integration/demo",
-		Sources: []string{"integration/demo", "internal/testing/scenario", "testenv", "internal/release",
-			"proto/gen", "internal/shell", "internal/testing/must", "plugin-descriptor/deck", "go.mod", "go.sum"},
+		Sources: []string{"integration/demo", "integration/internal/orca", "internal/testing/scenario", "testenv",
+			"internal/release", "proto/gen", "internal/shell", "internal/testing/must", "plugin-descriptor/deck",
+			"go.mod", "go.sum"},
 	}
 }
 

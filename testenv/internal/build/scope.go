@@ -20,7 +20,7 @@ type Scope int
 const (
 	// FullScope allows everything. Programs other than tests always have it.
 	FullScope Scope = iota
-	// BasicScope belongs to make test. It allows the current programs, the plugin, its host and the default database.
+	// BasicScope belongs to make test. It allows the current programs, the plugin, Spinnaker and the default database.
 	BasicScope
 	// InstalledScope belongs to a plain go test. It allows only programs that the machine already has.
 	InstalledScope

@@ -5,25 +5,20 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 )
 
-// Distribution is an unpacked distribution of a Spinnaker service.
-type Distribution struct {
-	// Version is the version in the names of the jars.
-	Version    string
-	Generation Generation
-	// ClassPath lists all jars. Main is the class to start.
-	ClassPath, Main string
-}
-
-// Service returns the distribution of a Spinnaker service, such as "orca". It uses the directory in FAIRLEAD_NAME_HOME,
-// or else a Docker image: FAIRLEAD_NAME_IMAGE, or the official one. It returns a MissingError if neither variable is
-// set and the official image is not available.
+// Service returns the distribution of a Spinnaker service, such as "orca". It uses the directory in FAIRLEAD_NAME_HOME
+// or the image in FAIRLEAD_NAME_IMAGE. Without them, it uses PublishedRelease. For a service that is not published,
+// such as Halyard, it uses the official image, and returns a MissingError if that is not available.
 func (c *Cache) Service(ctx context.Context, name string) (*Distribution, error) {
+	homeVariable, imageVariable := sourceVariables(name)
+	isProvided := os.Getenv(homeVariable) != "" || os.Getenv(imageVariable) != ""
+	if !isProvided && slices.Contains(PublishedServices(), name) {
+		return c.published(ctx, name)
+	}
+
 	home, err := c.findServiceHome(ctx, name, func(home string) error {
 		_, err := readDistribution(name, home)
 		return err
@@ -34,28 +29,10 @@ func (c *Cache) Service(ctx context.Context, name string) (*Distribution, error)
 	return readDistribution(name, home)
 }
 
-// ServiceOfRelease is like Service, but selects a release if FAIRLEAD_CLOUDDRIVER_HOME lists several directories. The
-// variables of the other services have only one.
-func (c *Cache) ServiceOfRelease(ctx context.Context, name, release string) (*Distribution, error) {
-	homes := filepath.SplitList(os.Getenv(homeVariable))
-	if name != "clouddriver" || len(homes) < 2 {
-		return c.Service(ctx, name)
-	}
-	if err := c.Scope.RequireFull(name); err != nil {
-		return nil, err
-	}
-
-	for _, home := range homes {
-		candidates, err := homeCandidates(home)
-		if err != nil {
-			return nil, err
-		}
-		if candidates[0].version.matches(release) {
-			return readDistribution(name, home)
-		}
-	}
-	return nil, &MissingError{Part: name, Text: "Clouddriver " + release + " was not found",
-		Cause: fmt.Errorf("%s lists only other releases", homeVariable)}
+// sourceVariables returns the names of the environment variables with which a user provides a program.
+func sourceVariables(name string) (homeVariable, imageVariable string) {
+	prefix := "FAIRLEAD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+	return prefix + "_HOME", prefix + "_IMAGE"
 }
 
 // findServiceHome returns the directory of a service, which has passed validate.
@@ -70,9 +47,8 @@ func (c *Cache) findHome(ctx context.Context, name, defaultImage, dir string,
 	if err := c.Scope.RequireFull(name); err != nil {
 		return "", err
 	}
-	prefix := "FAIRLEAD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 	title := strings.ToUpper(name[:1]) + name[1:]
-	homeVariable, imageVariable := prefix+"_HOME", prefix+"_IMAGE"
+	homeVariable, imageVariable := sourceVariables(name)
 	if home := os.Getenv(homeVariable); home != "" {
 		if err := validate(home); err != nil {
 			return "", fmt.Errorf("%s=%s: %w; set it to an unpacked %s distribution (%s in official images)",
@@ -98,29 +74,6 @@ func (c *Cache) findHome(ctx context.Context, name, defaultImage, dir string,
 		Text: title + " is missing. Set " + homeVariable + " to an unpacked distribution or " + imageVariable +
 			" to an image. Cannot use the image " + image,
 	}
-}
-
-func readDistribution(service, home string) (*Distribution, error) {
-	home, err := filepath.Abs(home)
-	if err != nil {
-		return nil, err
-	}
-	jars, err := filepath.Glob(filepath.Join(escapeGlob(home), "lib", "*.jar"))
-	if err != nil {
-		return nil, err
-	}
-	webJar := regexp.MustCompile("/" + service + `-web(?:-([^/]+))?\.jar$`)
-	web := slices.IndexFunc(jars, webJar.MatchString)
-	if web < 0 {
-		return nil, fmt.Errorf("lib/%s-web*.jar not found", service)
-	}
-	release := cmp.Or(webJar.FindStringSubmatch(jars[web])[1], "main")
-	return &Distribution{
-		Version:    release,
-		Generation: generationOf(jars, version(release)),
-		Main:       "com.netflix.spinnaker." + service + ".Main",
-		ClassPath:  strings.Join(sortJars(filepath.Join(home, "bin", service), jars), string(filepath.ListSeparator)),
-	}, nil
 }
 
 // FakeFront50 returns the fake Front50 that Orca reads from.

@@ -10,10 +10,10 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestService_OrdersJarsLikeStartScript(t *testing.T) {
+func TestService_HasJarsOfStartScriptAndDefaults(t *testing.T) {
 	home := t.TempDir()
 	for name, content := range map[string]string{
-		"lib/a.jar": "", "lib/orca-web-2026.2.3.jar": "",
+		"lib/a.jar": "", "lib/orca-web-2026.2.3.jar": "", "config/orca.yml": "",
 		"bin/orca": "CLASSPATH=$APP_HOME/lib/orca-web-2026.2.3.jar:$APP_HOME/lib/a.jar",
 	} {
 		must.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(home, name)), 0o700))
@@ -22,7 +22,7 @@ func TestService_OrdersJarsLikeStartScript(t *testing.T) {
 	t.Setenv("FAIRLEAD_ORCA_HOME", home)
 	orca, err := (&Cache{}).Service(t.Context(), "orca")
 	must.NoError(t, err)
-	want := home + "/lib/orca-web-2026.2.3.jar:" + home + "/lib/a.jar"
+	want := home + "/lib/orca-web-2026.2.3.jar:" + home + "/lib/a.jar:" + home + "/config"
 	if orca.Version != "2026.2.3" || orca.ClassPath != want {
 		t.Errorf("got %+v, want version 2026.2.3 and class path %s", orca, want)
 	}
@@ -34,21 +34,6 @@ func TestService_WrongHomeIsErrorAndNotSkip(t *testing.T) {
 	var missing *MissingError
 	if err == nil || errors.As(err, &missing) || !strings.Contains(err.Error(), "lib/orca-web*.jar") {
 		t.Errorf("got %v, want an error that names the jar", err)
-	}
-}
-
-func TestService_MissingWithoutHomeAndDocker(t *testing.T) {
-	t.Setenv("PATH", t.TempDir())
-	for name, prefix := range map[string]string{
-		"orca": "FAIRLEAD_ORCA", "gate": "FAIRLEAD_GATE", "fiat": "FAIRLEAD_FIAT", "front50": "FAIRLEAD_FRONT50",
-	} {
-		t.Setenv(prefix+"_HOME", "")
-		t.Setenv(prefix+"_IMAGE", "")
-		_, err := (&Cache{}).Service(t.Context(), name)
-		var missing *MissingError
-		if !errors.As(err, &missing) || missing.Part != name || !strings.Contains(err.Error(), prefix+"_HOME") {
-			t.Errorf("got %v, want a MissingError for %s that names %s_HOME", err, name, prefix)
-		}
 	}
 }
 

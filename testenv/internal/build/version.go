@@ -43,12 +43,11 @@ const minVersion version = "8.0.0"
 // tooOldMessage is the end of the error for a version before minVersion.
 const tooOldMessage = "too old: Fairlead works with Spinnaker 1.26 and later"
 
-// DefaultClouddriver is the version that most tests run with. Its image is used if no Clouddriver is installed and no
-// release is requested.
-const DefaultClouddriver = "2026.2"
+// DefaultClouddriver is the version that most tests run with. It matches PublishedRelease.
+const DefaultClouddriver = "2026.4"
 
 // ClouddriverVersions returns the versions that tests run with, oldest first: the last with Spring Boot 2 and javax,
-// and the newest with Spring Boot 3 and jakarta. FAIRLEAD_TEST_CLOUDDRIVERS overrides them with a comma-separated list.
+// and the newest with jakarta. FAIRLEAD_TEST_CLOUDDRIVERS overrides them with a comma-separated list.
 func ClouddriverVersions() []string {
 	if named := strings.Fields(strings.ReplaceAll(os.Getenv("FAIRLEAD_TEST_CLOUDDRIVERS"), ",", " ")); len(named) > 0 {
 		return named

@@ -14,8 +14,6 @@ import (
 
 // Cluster kinds.
 const (
-	// Fastest selects the best kind that is available without building or downloading anything.
-	Fastest = "fastest"
 	// Full is a local control plane with etcd, API server, controllers and scheduler. kwok simulates its nodes.
 	Full = "full"
 	// Node is a control plane with one real node.
@@ -37,11 +35,11 @@ func K3sImage() string {
 	return "rancher/k3s:v1.34.2-k3s1"
 }
 
-// pullTimeout limits the image pull. Beyond it, the embedded cluster is the faster choice.
+// pullTimeout limits the image pull.
 const pullTimeout = 3 * time.Minute
 
 // Kinds returns the cluster kinds that a user can choose from.
-func Kinds() []string { return []string{Fastest, Embedded, Full, Node, Docker, Existing} }
+func Kinds() []string { return []string{Embedded, Full, Node, Docker, Existing} }
 
 // PullImage pulls the k3s image unless it is already present. It returns an error if Docker is unavailable.
 func PullImage(ctx context.Context, onProgress func(text string)) error {
@@ -79,25 +77,4 @@ func checkDocker(ctx context.Context) error {
 
 func hasImage(ctx context.Context) bool {
 	return exec.CommandContext(ctx, "docker", "image", "inspect", K3sImage()).Run() == nil
-}
-
-// ChooseCluster resolves Fastest to Full if the control plane is already built, else to Docker if the k3s image is
-// present, else to Embedded. It returns other valid kinds unchanged.
-func ChooseCluster(ctx context.Context, cache *build.Cache, kind string) (string, error) {
-	switch kind {
-	case Embedded, Full, Node, Existing:
-		return kind, nil
-	case Docker:
-		return kind, checkDocker(ctx)
-	case Fastest, "":
-	default:
-		return "", fmt.Errorf("no cluster %q: choose %s", kind, strings.Join(Kinds(), ", "))
-	}
-	if built, err := cache.Has(ctx, build.Kube(), build.Kwok()); err != nil || built {
-		return Full, err
-	}
-	if checkDocker(ctx) == nil && hasImage(ctx) {
-		return Docker, nil
-	}
-	return Embedded, nil
 }

@@ -36,12 +36,14 @@ func toolPart(name string, tool build.Tool) Part {
 func Test() []Part {
 	return []Part{
 		{Name: "programs", Programs: []build.Program{build.Bridge(), build.Agent(), build.CLI(), build.FastKubectl(),
-			build.Embedded()}},
+			build.Embedded(), build.FakeFront50()}},
 		toolPart("mariadb", build.MariaDB()),
+		toolPart("redis", build.Redis()),
 		toolPart("java", build.Java()),
 		toolPart("maven", build.Maven()),
 		cachedPart("plugin", (*build.Cache).PluginJar),
-		clouddriverPart(build.Host),
+		clouddriverPart(""),
+		servicePart("orca"),
 	}
 }
 
@@ -55,7 +57,6 @@ func Check() []Part {
 
 // Gate returns the parts that `make test` and `make ci` use.
 func Gate() []Part {
-	versions := build.ClouddriverVersions()
 	return append(Check(),
 		Part{Name: "kubectl", Programs: []build.Program{build.Kubectl()}},
 		cachedPart("control-plane", (*build.Cache).ControlPlane),
@@ -67,7 +68,10 @@ func Gate() []Part {
 		toolPart("gcc", build.CCompiler()),
 		toolPart("chromium", build.Chromium()),
 		cachedPart("axe", (*build.Cache).Axe),
-		clouddriverPart(versions[len(versions)-1]),
+		clouddriverPart(build.Host),
+		servicePart("fiat"),
+		servicePart("front50"),
+		servicePart("gate"),
 	)
 }
 
@@ -79,10 +83,8 @@ func All() []Part {
 		cachedPart("keycloak", (*build.Cache).Keycloak),
 		cachedPart("kwok-stages", (*build.Cache).KwokStages),
 		cachedPart("mysql8", (*build.Cache).MySQL),
-		toolPart("redis", build.Redis()),
 	)
-	versions := build.ClouddriverVersions()
-	for _, version := range versions[:len(versions)-1] {
+	for _, version := range build.ClouddriverVersions() {
 		parts = append(parts, clouddriverPart(version))
 	}
 	return parts
@@ -96,10 +98,19 @@ func cachedPart[T any](name string, get func(*build.Cache, context.Context) (T, 
 	}}
 }
 
-// clouddriverPart returns a part that resolves the class path of a Clouddriver release.
-func clouddriverPart(version string) Part {
-	return Part{Name: "clouddriver " + version, Prepare: func(ctx context.Context, cache *build.Cache) error {
-		_, err := cache.ClouddriverOrSameGeneration(ctx, version)
+// clouddriverPart returns a part that provides a Clouddriver release. An empty release selects the default.
+func clouddriverPart(release string) Part {
+	name := strings.TrimSpace("clouddriver " + release)
+	return Part{Name: name, Prepare: func(ctx context.Context, cache *build.Cache) error {
+		_, err := cache.Clouddriver(ctx, release)
+		return err
+	}}
+}
+
+// servicePart returns a part that provides a Spinnaker service other than Clouddriver.
+func servicePart(name string) Part {
+	return Part{Name: name, Prepare: func(ctx context.Context, cache *build.Cache) error {
+		_, err := cache.Service(ctx, name)
 		return err
 	}}
 }

@@ -45,12 +45,12 @@ func findServices(ctx context.Context, cache *build.Cache, tag string) (images [
 	}
 	// Services with the same Java share a layer, which is packed once.
 	bases := make(map[string]*layer)
-	for _, name := range []string{"clouddriver", "fiat", "front50", "gate", "orca"} {
-		distribution, err := cache.ServiceOfRelease(ctx, name, tag)
+	for _, name := range build.PublishedServices() {
+		classPath, main, err := findService(ctx, cache, name, tag)
 		if err != nil {
 			return nil, err
 		}
-		java, err := cache.JavaFor(ctx, distribution.ClassPath, distribution.Main)
+		java, err := cache.JavaFor(ctx, classPath, main)
 		if err != nil {
 			return nil, err
 		}
@@ -60,7 +60,7 @@ func findServices(ctx context.Context, cache *build.Cache, tag string) (images [
 			bases[java.Program] = base
 		}
 
-		home := filepath.Join(filepath.SplitList(distribution.ClassPath)[0], "../..")
+		home := filepath.Join(filepath.SplitList(classPath)[0], "../..")
 		service := &layer{args: []string{name, home},
 			script: `mkdir -p -m 777 "opt/$1/plugins"; ln -s "$2"/{bin,config,lib} "opt/$1"`}
 		images = append(images, Image{name: "spinnaker/" + name, tag: tag, layers: []*layer{base, service},
@@ -68,6 +68,23 @@ func findServices(ctx context.Context, cache *build.Cache, tag string) (images [
 				javaOptions, name)})
 	}
 	return images, nil
+}
+
+// findService returns a service's class path and main class. Only Clouddriver must have the given release.
+func findService(ctx context.Context, cache *build.Cache, name, release string) (classPath, main string, err error) {
+	if name == "clouddriver" {
+		clouddriver, err := cache.Clouddriver(ctx, release)
+		if err != nil {
+			return "", "", err
+		}
+		return clouddriver.ClassPath, clouddriver.Main, nil
+	}
+
+	service, err := cache.Service(ctx, name)
+	if err != nil {
+		return "", "", err
+	}
+	return service.ClassPath, service.Main, nil
 }
 
 // newBaseLayer returns the layer with a service's shell, Java and kubectl.
@@ -100,13 +117,14 @@ func findStores(ctx context.Context, cache *build.Cache) ([]Image, error) {
 add_programs bash env cat cp mkdir sleep mariadb redis-cli
 add_libraries "$1" "$2"
 mv usr/bin/mariadb usr/bin/mysql
+mv usr/bin/redis-cli usr/bin/valkey-cli
 ln -s "$2" usr/bin/redis-server
 ln -s "$(dirname "$1")/.." usr/mysql
 printf '#!/bin/bash\n: </dev/tcp/127.0.0.1/3306\n' >usr/bin/mysqladmin
 chmod +x usr/bin/mysqladmin`}}
 	return []Image{
 		{name: "library/mysql", tag: "8.0", layers: layers, script: mysqlEntrypoint},
-		{name: "library/redis", tag: "5", layers: layers, script: "exec redis-server --protected-mode no --dir /data"},
+		{name: "valkey/valkey", tag: "8", layers: layers, script: "exec redis-server --protected-mode no --dir /data"},
 	}, nil
 }
 

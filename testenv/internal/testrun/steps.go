@@ -183,6 +183,16 @@ func suiteStep(name string) Step {
 	return Step{Name: name, Test: &GoTest{Packages: []string{"./integration/" + name}}}
 }
 
+// spinnakerTestPattern selects the end-to-end test that starts all five services of Spinnaker.
+const spinnakerTestPattern = "^TestSpinnaker_"
+
+// spinnakerStep checks the main job on Spinnaker with Fiat. Its cases mostly wait for Orca, so all run at the same time.
+func spinnakerStep() Step {
+	step := withRunPattern(suiteStep("endtoend"), spinnakerTestPattern)
+	step.Name = "spinnaker"
+	return step
+}
+
 // imageKubectlStep compares Clouddriver's operations with a built-in account that has the official images' kubectl.
 func imageKubectlStep() Step {
 	step := withRunPattern(suiteStep("operations"), "^TestClouddriverOperations_")
@@ -293,6 +303,8 @@ func postgresGateStep() Step {
 		Test: &GoTest{
 			Packages: []string{"./integration/endtoend", "./bridge/internal/core/store", "./bridge/internal/group"},
 			Run:      "^Test(Store_WithRealServer$|(RolloutJournal|Scrub|PutAccount|ConflictingCachedNames|EndToEnd)_)",
+			// The step "spinnaker" has these faults, one of which restarts Clouddriver.
+			Skip: "^TestEndToEnd_/./faults",
 		},
 	}
 }

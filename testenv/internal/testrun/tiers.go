@@ -51,20 +51,20 @@ func checkTier(unit []string) Plan {
 	}
 }
 
-// testTier needs only Go, MariaDB, a JDK and Maven. It leaves the tests that need more to ciTier.
+// testTier needs only Go, MariaDB, Redis, a JDK and Maven. It leaves the tests that need more to ciTier.
 func testTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), RecordsDeferred: true, Stages: []Stage{
 		prepareStage("test"),
 		{Jobs: jobs(), Steps: []Step{
-			withBasicSetup(unitStep(unit)), pluginStep(), withBasicSetup(suiteStep("pluginhost")),
-			withBasicSetup(suiteStep("endtoend")),
+			withBasicSetup(unitStep(unit)), pluginStep(),
+			withBasicSetup(withRunPattern(suiteStep("endtoend"), "^TestDeploy_")),
 		}},
 	}}
 }
 
 // longCompatTestsPattern selects the compatibility tests that only test-all runs. It includes every test that builds a
-// release between the oldest and the previous one.
-const longCompatTestsPattern = "WithClouddriver|OnPostgres|KeepsGroupsOf030|RequiredSteps_|MixedBridges_"
+// release before the previous one.
+const longCompatTestsPattern = "WithClouddriver|OnPostgres|KeepsGroupsOf030|RequiredSteps_|MixedBridges_|RollbackTo050_"
 
 // ciTier is the part of the gate that follows testTier.
 func ciTier(root string, unit []string) Plan {
@@ -77,10 +77,10 @@ func ciTier(root string, unit []string) Plan {
 		{Required: true, Jobs: jobs(), Steps: quickChecks()},
 		// Long suites come first, so that none of them runs alone at the end.
 		{Jobs: jobs(), Steps: []Step{
-			inBackground(lintStep()), raced, robustness, convergenceGateStep(), deferred,
+			inBackground(lintStep()), spinnakerStep(), raced, robustness, convergenceGateStep(), deferred,
 			withSkipPattern(suiteStep("compat"), longCompatTestsPattern), postgresGateStep(),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("cachefields"), suiteStep("replay"),
-			packagerStep(), suiteStep("badinput"),
+			packagerStep(), suiteStep("badinput"), suiteStep("pluginhost"), suiteStep("hooks"),
 		}},
 	}}
 }
@@ -101,7 +101,8 @@ func fullTier(unit []string) Plan {
 				moduleSuiteStep("monitoring"), suiteStep("migrate"), imageKubectlStep(), mysqlStep(), containerStep(),
 			}, postgresSteps(), postgresReleaseSteps(), []Step{
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
-				suiteStep("endtoend"), suiteStep("identity"), suiteStep("sso"),
+				withSkipPattern(suiteStep("endtoend"), spinnakerTestPattern), spinnakerStep(),
+				suiteStep("identity"), suiteStep("sso"),
 				fullClusterStep("replay"), suiteStep("cacheisolation"),
 				suiteStep("agentrestart"), suiteStep("pluginhost"), suiteStep("badinput"), suiteStep("cachefields"),
 				journalStep("mariadb"), journalStep("mysql"), journalStep("postgres"), pluginStep(), packagerStep(),
@@ -133,7 +134,7 @@ func upstreamTier() Plan {
 	return Plan{Env: gateEnv(), ForbidsSkips: true, Stages: []Stage{
 		prepareStage("programs control-plane mariadb redis plugin"),
 		{Steps: []Step{
-			suiteStep("hooks"), withRunPattern(suiteStep("endtoend"), "^TestEndToEnd_ThroughClouddriver$"),
+			suiteStep("hooks"), withRunPattern(suiteStep("endtoend"), "^TestEndToEnd_"),
 			withRunPattern(suiteStep("pipelines"), "^Test("+basicTests+")$"), extended, suiteStep("migrate"),
 			withRunPattern(suiteStep("operations"), "^TestDefaultNamespace_"),
 		}},

@@ -38,11 +38,13 @@ func stepNames(plan Plan) []string {
 
 // runsAllTests reports whether plan runs all tests of pkg in the default configuration.
 func runsAllTests(plan Plan, pkg string) bool {
-	return hasStep(plan, pkg, "", "") ||
-		hasStep(plan, pkg, fleetTestPattern, "") && hasStep(plan, pkg, "", fleetTestPattern) ||
-		hasStep(plan, pkg, quickstartTestPattern, "") && hasStep(plan, pkg, halyardTestPattern, "") &&
-			hasStep(plan, pkg, operatorTestPattern, "") && hasStep(plan, pkg, guideTestPattern, "") &&
-			hasStep(plan, pkg, "", separateInstallTestsPattern)
+	isSplitBy := func(pattern string) bool { return hasStep(plan, pkg, pattern, "") && hasStep(plan, pkg, "", pattern) }
+	if hasStep(plan, pkg, "", "") || isSplitBy(fleetTestPattern) || isSplitBy(spinnakerTestPattern) {
+		return true
+	}
+	return hasStep(plan, pkg, quickstartTestPattern, "") && hasStep(plan, pkg, halyardTestPattern, "") &&
+		hasStep(plan, pkg, operatorTestPattern, "") && hasStep(plan, pkg, guideTestPattern, "") &&
+		hasStep(plan, pkg, "", separateInstallTestsPattern)
 }
 
 // hasStep reports whether plan tests pkg in the default configuration, with the given -run and -skip patterns.
@@ -83,7 +85,7 @@ func TestTier_GateHasRequiredStepsAndTestAllIncludesThem(t *testing.T) {
 	for _, name := range []string{
 		"format", "modules", "generated", "lint", "lint-java", "lint-deck", "lint-workflows", "unit", "deferred",
 		"convergence", "compat", "postgres", "unit-race", "cachefields", "endtoend", "plugin", "node", "pluginhost",
-		"replay", "packager", "badinput", "robustness",
+		"replay", "packager", "badinput", "robustness", "spinnaker", "hooks",
 	} {
 		if !slices.Contains(gate, name) {
 			t.Errorf("the gate lacks step %s", name)

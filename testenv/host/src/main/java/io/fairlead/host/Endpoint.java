@@ -104,7 +104,7 @@ final class Endpoint implements SmartInitializingSingleton, DisposableBean {
     return manifests.getManifest(segments[2], segments[3], segments[4]);
   }
 
-  /** The request has "command" and may have "stdin"; "streamed" asks by a consumer, as Clouddriver does for lists. */
+  /** The request has "command" and may have "stdin". */
   private Map<String, Object> run(JsonNode request) {
     List<String> command = new ArrayList<>();
     request.path("command").forEach(word -> command.add(word.asText()));
@@ -112,9 +112,7 @@ final class Endpoint implements SmartInitializingSingleton, DisposableBean {
     JobRequest job = request.has("stdin")
         ? new JobRequest(command, new ByteArrayInputStream(stdin))
         : new JobRequest(command);
-    JobResult<?> result = request.path("streamed").asBoolean()
-        ? jobs.runJob(job, reader -> JSON.readTree(reader))
-        : jobs.runJob(job);
+    JobResult<?> result = jobs.runJob(job);
     Map<String, Object> answer = new LinkedHashMap<>();
     answer.put("result", result.getResult());
     answer.put("output", result.getOutput());

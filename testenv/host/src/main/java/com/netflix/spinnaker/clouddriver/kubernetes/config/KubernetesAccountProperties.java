@@ -4,7 +4,7 @@ import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import java.util.Arrays;
 import java.util.List;
 
-/** Stands in for Clouddriver's class of this name, which Maven Central does not have: what the plugin touches of it. */
+/** Stands in for Clouddriver's class of this name: what the plugin touches of it. */
 public class KubernetesAccountProperties {
   private List<ManagedAccount> accounts = List.of();
 

@@ -6,7 +6,7 @@ import com.netflix.spinnaker.clouddriver.kubernetes.description.manifest.Kuberne
 import io.fairlead.host.KindStubs;
 import java.util.List;
 
-/** A fake of Clouddriver's class of this name, which Maven Central does not have. */
+/** A fake of Clouddriver's class of this name. */
 public class KubernetesCredentials {
   private final String kubectlExecutable;
   private final JobExecutor jobs;

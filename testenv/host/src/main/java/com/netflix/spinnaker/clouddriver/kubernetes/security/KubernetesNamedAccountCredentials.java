@@ -4,7 +4,7 @@ import com.netflix.spinnaker.clouddriver.jobs.JobExecutor;
 import com.netflix.spinnaker.clouddriver.kubernetes.config.KubernetesAccountProperties.ManagedAccount;
 import com.netflix.spinnaker.credentials.Credentials;
 
-/** Stands in for Clouddriver's class of this name, which Maven Central does not have. */
+/** Stands in for Clouddriver's class of this name. */
 public class KubernetesNamedAccountCredentials implements Credentials {
   private final ManagedAccount account;
   private final KubernetesCredentials credentials;

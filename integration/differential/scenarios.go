@@ -207,6 +207,7 @@ func addSlowStart(p *pipeline) {
 func addQuotaInUse(p *pipeline) {
 	p.maxPods = 1
 	p.quotaHeldFor = p.pickWait()
+	p.needsRealNode = true // The pod that holds the quota has to exit.
 	// The ReplicaSet controller doubles its retry delay for longer than a Deployment's default deadline.
 	if !p.isLong && p.hasChance(50) {
 		p.expectSuccess("deploy behind the quota",

@@ -51,6 +51,9 @@ func sleepScript(d time.Duration) string { return fmt.Sprintf("sleep %d", int(d.
 // podSpec returns the pod of a release. Each call returns a new version.
 func (p *pipeline) podSpec(r release) object {
 	p.version++
+	if r.name != healthyRelease().name {
+		p.needsRealNode = true
+	}
 	container := object{
 		"name": "app", "image": p.image + r.imageSuffix, "command": []string{"sh", "-c", r.script},
 		"env": []object{{"name": "VERSION", "value": fmt.Sprint(p.version)}},

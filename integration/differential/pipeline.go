@@ -34,6 +34,8 @@ type pipeline struct {
 	// isLong is true if the pipeline outlasts installedFailAfter.
 	isLong         bool
 	hasSlowWebhook bool
+	// needsRealNode is true if a result depends on what a container does.
+	needsRealNode bool
 	// maxPods, if positive, is the namespace's quota. A pod occupies one of them for quotaHeldFor.
 	maxPods      int
 	quotaHeldFor time.Duration
