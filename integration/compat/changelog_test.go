@@ -12,6 +12,7 @@ import (
 type stepTest struct{ phrase, file, function string }
 
 var stepTests = []stepTest{
+	{"install Redis", "../../testenv/preflight_test.go", "TestPreflight_ListsEverythingThatIsMissing"},
 	{"Spinnaker 2026.4", "../operations/default_namespace_test.go", "TestDefaultNamespace_AppliesInEveryRelease"},
 	{"a Role had limited", "../install/joinvalues_test.go", "joinWithQuota"},
 	{"--approve freeze", "../../bridge/internal/cli/rollback_test.go", "TestRollback_NamesFreeze"},
