@@ -14,13 +14,10 @@ import (
 func (s *spinnaker) testRollout(t *testing.T) {
 	ctx := must.Context(t, caseTimeout)
 	fleet := &scenario.Fleet{Env: s.Env, CLI: s.cli}
-	stage := func(image string) object {
-		return orca.DeployStage(scenario.FleetGroup, scenario.FleetApp, scenario.FleetManifest(image))
-	}
 	must.NoError(t, fleet.SetGroup(ctx, true))
 	must.NoError(t, orca.AwaitAccess(ctx, s.RESTAs(testenv.DeveloperUser), scenario.FleetApp, scenario.FleetGroup))
 
-	_, err := s.orca.RunToSuccess(ctx, scenario.FleetApp, stage(scenario.GoodImage))
+	_, err := s.orca.RunToSuccess(ctx, scenario.FleetApp, fleetStage(scenario.GoodImage))
 	must.NoError(t, err)
 	before, err := fleet.AwaitGoodRelease(ctx)
 	must.NoError(t, err)
@@ -34,7 +31,7 @@ func (s *spinnaker) testRollout(t *testing.T) {
 		t.Errorf("want the image change once for 5 clusters, got:\n%s", diff)
 	}
 
-	execution, err := s.orca.Run(ctx, scenario.FleetApp, stage(scenario.BadImage))
+	execution, err := s.orca.Run(ctx, scenario.FleetApp, fleetStage(scenario.BadImage))
 	must.NoError(t, err)
 	if execution.Status != orca.Terminal || !strings.Contains(execution.ErrorText(), scenario.FleetCanary) {
 		t.Errorf("got %s, want a failure that names the canary", execution)
@@ -42,4 +39,8 @@ func (s *spinnaker) testRollout(t *testing.T) {
 	after, err := fleet.AwaitGoodRelease(ctx)
 	must.NoError(t, err)
 	must.NoError(t, scenario.CheckRolledBack(before, after))
+}
+
+func fleetStage(image string) object {
+	return orca.DeployStage(scenario.FleetGroup, scenario.FleetApp, scenario.FleetManifest(image))
 }

@@ -49,7 +49,9 @@ func TestSpinnaker_DoesTheMainJob(t *testing.T) {
 
 	t.Run("self-check", func(t *testing.T) { testSelfCheck(t, s.Env) })
 	t.Run("one connection for each agent", func(t *testing.T) { testSingleConnection(t, s.Env) })
+	s.addSetting(t, provenanceSetting) // The last fault restarts Clouddriver.
 	t.Run("faults", func(t *testing.T) { testFaults(t, s.Env, storefront) })
+	t.Run("provenance", s.testProvenance)
 	t.Run("secrets", func(t *testing.T) { testNoSecretLeaks(t, s.Env) })
 	t.Run("Jackson 3", s.testJackson3)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -59,7 +60,8 @@ func (s *spinnaker) awaitEqualViews(ctx context.Context, t *testing.T, app *scen
 	_, _, err := builtIn.AwaitViews(ctx, scenario.Running(instances))
 	must.NoError(t, err)
 
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+	// The built-in account can need another poll, which takes 30 seconds.
+	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(ctx context.Context) error {
 		var differences []error
 		for _, path := range viewPaths(app) {
 			differences = append(differences, s.compareView(ctx, path, builtIn.Account, app.Account))
