@@ -2,6 +2,7 @@ package endtoend
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -23,7 +24,7 @@ import (
 
 const (
 	permissionsApp = "payments"
-	// restrictedAccount is the second cluster, which only testenv.OpsRole can change.
+	// restrictedAccount is the second cluster, which only testenv.OpsRole can use.
 	restrictedAccount = "ledger"
 	restrictedCluster = 1
 	// restrictedGroup has the first cluster and restrictedAccount.
@@ -36,32 +37,45 @@ func (s *spinnaker) testPermissions(t *testing.T) {
 	app := newApplication(t, s.Env, permissionsApp)
 	s.createRestrictedGroup(ctx, t, app)
 
-	var cases sync.WaitGroup
-	developers := []string{testenv.DeveloperUser, testenv.WriterUser}
-	for account, writers := range map[string][]string{
-		s.Clusters[0].StockAccount: developers,
-		s.Clusters[0].Account:      developers,
+	// Both users can use the application, so only the permissions of an account decide.
+	users := []string{testenv.DeveloperUser, testenv.WriterUser}
+	allowedUsers := map[string][]string{
+		s.Clusters[0].StockAccount: users,
+		s.Clusters[0].Account:      users,
 		restrictedAccount:          {testenv.WriterUser},
 		restrictedGroup:            {testenv.WriterUser},
-	} {
-		// Both users can run the application's pipelines, so only the account's permissions decide.
-		for _, user := range developers {
+	}
+	var cases sync.WaitGroup
+	for account, allowed := range allowedUsers {
+		for _, user := range users {
 			cases.Go(func() {
 				t.Run(user+" deploys to "+account, func(t *testing.T) {
-					s.testWrite(ctx, t, app, account, user, slices.Contains(writers, user))
+					s.testWrite(ctx, t, app, account, user, slices.Contains(allowed, user))
 				})
 			})
 		}
 	}
 	cases.Wait()
 
-	for _, account := range []string{s.Clusters[0].StockAccount, s.Clusters[0].Account, restrictedGroup} {
+	for account, allowed := range allowedUsers {
 		path := fmt.Sprintf("/manifests/%s/%s/serviceAccount%%20%s-%[1]s", account, app.Namespace, testenv.WriterUser)
-		if err := s.Gate.REST(testenv.DeveloperUser).Get(ctx, path, nil); err != nil {
-			t.Errorf("a developer cannot read %s: %v", account, err)
+		for _, user := range append(users, testenv.OutsiderUser) {
+			err := s.Gate.REST(user).Get(ctx, path, nil)
+			if slices.Contains(allowed, user) {
+				must.NoError(t, err)
+			} else if !isForbidden(err) {
+				t.Errorf("%s reads %s: got %v, want a denial", user, account, err)
+			}
 		}
-		if err := s.Gate.REST(testenv.OutsiderUser).Get(ctx, path, nil); !isForbidden(err) {
-			t.Errorf("an outsider reads %s: got %v, want a denial", account, err)
+	}
+
+	// Clouddriver checks only the account in this path. The bridge filters the view by the roles that the plugin sends.
+	for _, user := range users {
+		var view json.RawMessage
+		must.NoError(t, s.Gate.REST(user).Get(ctx, "/manifests/"+app.Account+"/"+app.App+"/fairlead-members", &view))
+		isAllowed := slices.Contains(allowedUsers[restrictedAccount], user)
+		if strings.Contains(string(view), restrictedAccount) != isAllowed {
+			t.Errorf("%s can read %s: %t, but sees the members %s", user, restrictedAccount, isAllowed, view)
 		}
 	}
 }
@@ -77,9 +91,7 @@ func (s *spinnaker) createRestrictedGroup(ctx context.Context, t *testing.T, app
 		restrictedGroup, app.Account, restrictedAccount)
 	_, err = admin.SetGroup(ctx, connect.NewRequest(&adminv1.SetGroupRequest{Definition: definition}))
 	must.NoError(t, err)
-	for _, user := range []string{testenv.DeveloperUser, testenv.WriterUser} {
-		must.NoError(t, orca.AwaitAccess(ctx, s.RESTAs(user), app.App, restrictedGroup))
-	}
+	must.NoError(t, orca.AwaitAccess(ctx, s.RESTAs(testenv.WriterUser), app.App, restrictedGroup))
 }
 
 // testWrite runs a pipeline as a user, and checks its result and its effect on the clusters.

@@ -61,7 +61,7 @@ func startSpinnaker(t *testing.T) *spinnaker {
 		Stock: true, Gate: true, Fiat: true, Configure: configureClouddriver,
 		ExtraClusters: []string{restrictedAccount},
 		Permissions: map[string]testenv.Permissions{
-			restrictedAccount: {Read: testenv.DefaultPermissions().Read, Write: []string{testenv.OpsRole}},
+			restrictedAccount: {Read: []string{testenv.OpsRole}, Write: []string{testenv.OpsRole}},
 		},
 	}
 	scenario.AddFleet(&options)
