@@ -75,12 +75,16 @@ func ciTier(root string, unit []string) Plan {
 		{Required: true, Steps: []Step{formatStep(), modulesStep()}},
 		prepareStage("gate"),
 		{Required: true, Jobs: jobs(), Steps: quickChecks()},
+		// Spinnaker's services need most of the machine to start in time, so only short suites run beside them.
+		{Jobs: jobs(), Steps: []Step{
+			spinnakerStep(), suiteStep("cachefields"), suiteStep("replay"), suiteStep("badinput"),
+			suiteStep("pluginhost"), suiteStep("hooks"), packagerStep(),
+		}},
 		// Long suites come first, so that none of them runs alone at the end.
 		{Jobs: jobs(), Steps: []Step{
-			inBackground(lintStep()), spinnakerStep(), raced, robustness, convergenceGateStep(), deferred,
+			inBackground(lintStep()), raced, robustness, convergenceGateStep(), deferred,
 			withSkipPattern(suiteStep("compat"), longCompatTestsPattern), postgresGateStep(),
-			withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("cachefields"), suiteStep("replay"),
-			packagerStep(), suiteStep("badinput"), suiteStep("pluginhost"), suiteStep("hooks"),
+			withRunPattern(suiteStep("node"), "^TestCanary_"),
 		}},
 	}}
 }
