@@ -276,9 +276,9 @@ func TestPrograms_SourcesCoverAllPackages(t *testing.T) {
 	}
 }
 
-func TestHas_ToleratesMissingSourceDirectories(t *testing.T) {
+func TestLocatePrograms_ToleratesMissingSourceDirectories(t *testing.T) {
 	release := &Cache{Root: t.TempDir(), Dir: t.TempDir()}
-	if _, err := release.Has(t.Context(), Bridge(), Agent(), CLI()); err != nil {
+	if _, err := release.locatePrograms(t.Context(), []Program{Bridge(), Agent(), CLI()}); err != nil {
 		t.Error(err)
 	}
 }
