@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,7 +45,8 @@ func TestServe_LosesNoRequestDuringShutdown(t *testing.T) {
 						"http://"+listener.Addr().String(), strings.NewReader("{}"))
 					request.RequestURI = ""
 					response, err := client.Do(request)
-					if errors.Is(err, syscall.ECONNREFUSED) {
+					// A listener that closes can reset a dial instead of refusing it. Either way, nothing was sent.
+					if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "dial" {
 						return
 					}
 					if err != nil {
