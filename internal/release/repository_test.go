@@ -48,7 +48,9 @@ func TestVersion_AppearsInOneFile(t *testing.T) {
 		// Module files list the versions of dependencies, and "make record" stores the output of each release.
 		allowed := []string{"CHANGELOG.md", "docs/guides/upgrade.md", "integration/compat/releases.txt"}
 		isModuleFile := path.Base(name) == "go.mod" || path.Ext(name) == ".sum"
-		return !slices.Contains(allowed, name) && !isModuleFile && !strings.Contains(name, release.Version)
+		// Golden files list the versions of the programs that wrote them.
+		isGolden := strings.Contains(name, "/testdata/golden/")
+		return !slices.Contains(allowed, name) && !isModuleFile && !isGolden && !strings.Contains(name, release.Version)
 	}
 	var found []string
 	forEachLine(t, include, func(name string, _ int, line string) {
