@@ -146,7 +146,7 @@ func testSearchPagination(t *testing.T, s *suite) {
 	}
 }
 
-func (s *suite) searchResults(t *testing.T, part projection, path string) []any {
+func (s *suite) searchResults(t *testing.T, part accountview.Projection, path string) []any {
 	t.Helper()
 	response, err := s.get(t.Context(), path)
 	must.NoError(t, err)
