@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/testing/scenario"
-	"github.com/fairlead/fairlead/testenv"
 )
 
 // switchToStandalone follows docs/reference/installation.md, and moves the load balancer's address to the new
