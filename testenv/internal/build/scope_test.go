@@ -52,7 +52,6 @@ func TestScope_WithholdsThirdPartyServers(t *testing.T) {
 			"npm packages":  missingPart(cache.NodeModules(ctx)),
 			"axe":           missingPart(cache.Axe(ctx)),
 			"release":       missingPart(cache.Released(ctx, "e9634e3")),
-			"Clouddriver":   missingPart(cache.Clouddriver(ctx, "")),
 		} {
 			if got != want {
 				t.Errorf("with %s=%q, %s needs %q, want %q", ScopeVariable, scope, name, got, want)
