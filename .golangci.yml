@@ -137,6 +137,9 @@ linters:
       # A test helper closes these bodies, which the linter cannot see.
       - path: bridge/internal/core/plugin/.*_test\.go
         linters: [bodyclose]
+      # Users' manifests still set these fields, and API servers still honor them.
+      - linters: [staticcheck]
+        text: 'SA1019: .*\.(DeprecatedServiceAccount|LoadBalancerIP) is deprecated'
       # Long strings.
       - linters: [lll]
         source: '("[^"]{40,}"|`)'

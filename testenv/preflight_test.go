@@ -34,8 +34,9 @@ func TestPreflight_ListsEverythingThatIsMissing(t *testing.T) {
 		"current tools": {target: "check", programs: all},
 		"newer tools": {target: "check", programs: all,
 			versions: map[string]string{"javac": "javac 28-ea", "mvn": "Apache Maven 4.0.0", "node": "v27.1.0"}},
-		"ci": {target: "ci", programs: []string{"go", "mariadbd", "mariadb-install-db", "redis-check-rdb", "mvn", "javac"},
-			want: []string{node, "PostgreSQL", "PgBouncer", "A C compiler"}},
+		"ci": {target: "ci",
+			programs: []string{"go", "mariadbd", "mariadb-install-db", "redis-check-rdb", "mvn", "javac"},
+			want:     []string{node, "PostgreSQL", "PgBouncer", "A C compiler"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bin := t.TempDir()

@@ -107,7 +107,8 @@ func readReleases(t *testing.T) (releases []release) {
 	return releases
 }
 
-// selectReleases returns the previous release, from which a fleet upgrades. With the full matrix, it returns all releases.
+// selectReleases returns the previous release, from which a fleet upgrades. With the full matrix, it returns
+// all releases.
 func selectReleases(t *testing.T) []release {
 	t.Helper()
 	all := readReleases(t)

@@ -67,7 +67,7 @@ func testDeploys(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Run("delete", func(t *testing.T) { testDelete(t, env, newApplication(t, env, deletedApp)) })
 }
 
-// testSelfCheck waits until the plugin reports that all of its hooks work, and that Clouddriver reads the bridge's rows.
+// testSelfCheck waits until the plugin reports that its hooks work, and that Clouddriver reads the bridge's rows.
 func testSelfCheck(t *testing.T, env *testenv.Env) {
 	for _, check := range []string{"plugin-self-check", "database-shared"} {
 		_, err := scenario.AwaitFinding(must.Context(t, 3*time.Minute), env, check, "ok")
@@ -173,9 +173,9 @@ func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *sc
 			if strings.HasSuffix(table, "_rel") {
 				writer, writers = "rel_agent", "%:"+writers
 			}
+			query := "SELECT COUNT(*) FROM cats_v1_" + table + " WHERE id LIKE ? AND " + writer + " LIKE ?"
 			var n int
-			if err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_"+table+" WHERE id LIKE ? AND "+writer+" LIKE ?",
-				"%"+s.App+"%", writers).Scan(&n); err != nil {
+			if err := db.QueryRowContext(ctx, query, "%"+s.App+"%", writers).Scan(&n); err != nil {
 				return err
 			}
 			if n > 0 {

@@ -52,8 +52,8 @@ func (s *spinnaker) testProvenance(t *testing.T) {
 	}
 }
 
-// testJackson3 restarts Clouddriver with jackson3Setting. Spring then calls methods of the plugin's response advice that
-// earlier converters do not use.
+// testJackson3 restarts Clouddriver with jackson3Setting. Spring then calls methods of the plugin's response advice
+// that earlier converters do not use.
 func (s *spinnaker) testJackson3(t *testing.T) {
 	ctx := must.Context(t, caseTimeout)
 	s.addSetting(t, jackson3Setting)

@@ -116,6 +116,7 @@ func (s *spinnaker) runCLI(ctx context.Context, t *testing.T, arguments ...strin
 // deploy runs a pipeline that deploys a release of an application to its account, and requires it to succeed.
 func (s *spinnaker) deploy(ctx context.Context, t *testing.T, app *scenario.Application, replicas int, release string) {
 	t.Helper()
-	_, err := s.orca.RunToSuccess(ctx, app.App, orca.DeployStage(app.Account, app.App, app.Manifests(replicas, release)...))
+	stage := orca.DeployStage(app.Account, app.App, app.Manifests(replicas, release)...)
+	_, err := s.orca.RunToSuccess(ctx, app.App, stage)
 	must.NoError(t, err)
 }

@@ -40,7 +40,9 @@ func startBrowser(t *testing.T) browser {
 	mux := http.NewServeMux()
 	mux.Handle("/", http.FileServer(http.Dir("testdata")))
 	modules := testenv.NodeModules(t)
-	serveDirectory := func(path, dir string) { mux.Handle(path, http.StripPrefix(path, http.FileServer(http.Dir(dir)))) }
+	serveDirectory := func(path, dir string) {
+		mux.Handle(path, http.StripPrefix(path, http.FileServer(http.Dir(dir))))
+	}
 	serveDirectory("/node_modules/", modules)
 	for _, react := range reactVersions() {
 		serveDirectory("/"+react.name+"/", "testdata")
@@ -58,7 +60,8 @@ func startBrowser(t *testing.T) browser {
 	return browser{t, chromium.Start(t), server.URL}
 }
 
-// test runs a subtest for each version of React, on a new page with the plugin loaded. It fails if the page logs an error.
+// test runs a subtest for each version of React, on a new page with the plugin loaded. It fails if the page logs
+// an error.
 func (b browser) test(name string, run func(browser)) { b.testWithSetup(name, "", run) }
 
 // testWithSetup is like test, but runs a script before the plugin loads.

@@ -101,7 +101,7 @@ func findNodeProblems(pod *corev1.Pod, node *corev1.Node) (reasons []string) {
 	}
 	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
 		allocatable, isKnown := node.Status.Allocatable[name]
-		free := allocatable.DeepCopy()
+		free := allocatable
 		for _, c := range pod.Spec.Containers {
 			free.Sub(c.Resources.Requests[name])
 		}

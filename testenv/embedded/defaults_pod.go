@@ -81,7 +81,7 @@ func setPodDefaults(pod *corev1.Pod) {
 					resources.Requests = corev1.ResourceList{}
 				}
 				if _, ok := resources.Requests[name]; !ok {
-					resources.Requests[name] = limit.DeepCopy()
+					resources.Requests[name] = limit
 				}
 			}
 		}

@@ -78,7 +78,8 @@ func (c *Cache) publishedSource() clouddriverSource {
 }
 
 // Clouddriver returns a release (1.38, 2026.2, 2026.2.3, main-204) from the first source that has it. An empty release
-// selects the newest that the user has provided, or else PublishedRelease. It returns a MissingError if no source has the release.
+// selects the newest that the user has provided, or else PublishedRelease. It returns a MissingError if no source
+// has the release.
 func (c *Cache) Clouddriver(ctx context.Context, release string) (*Clouddriver, error) {
 	if err := CheckRelease(release); err != nil {
 		return nil, err
@@ -162,7 +163,8 @@ func (c *Cache) find(ctx context.Context, release string, matches func(candidate
 		Part:  "clouddriver",
 		Cause: errors.New(strings.Join(searched, "; ")),
 		Text: strings.TrimSpace("Clouddriver "+release) + " was not found. Set " + homeVariable +
-			" to an unpacked distribution or " + imageVariable + " to an image, or use " + PublishedRelease + ". Searched",
+			" to an unpacked distribution or " + imageVariable + " to an image, or use " +
+			PublishedRelease + ". Searched",
 	}
 }
 

@@ -33,7 +33,8 @@ func newPinnedCache(t *testing.T, coordinates ...string) (*Cache, []pinnedJar) {
 	must.NoError(t, err)
 	for i, jar := range jars {
 		createFiles(t, filepath.Join(cache.Dir, jarsName), jar.repositoryPath())
-		must.NoError(t, os.WriteFile(filepath.Join(cache.Dir, jarsName, jar.repositoryPath()), []byte(coordinates[i]), 0o644))
+		path := filepath.Join(cache.Dir, jarsName, jar.repositoryPath())
+		must.NoError(t, os.WriteFile(path, []byte(coordinates[i]), 0o644))
 	}
 	return cache, jars
 }
@@ -59,7 +60,8 @@ func TestPublished_RejectsChangedJar(t *testing.T) {
 	must.NoError(t, os.WriteFile(changed, []byte("other"), 0o644))
 
 	_, err := cache.Service(t.Context(), "orca")
-	if _, isSkip := errors.AsType[*MissingError](err); err == nil || isSkip || !strings.Contains(err.Error(), "core-1.jar") {
+	_, isSkip := errors.AsType[*MissingError](err)
+	if err == nil || isSkip || !strings.Contains(err.Error(), "core-1.jar") {
 		t.Errorf("got %v, want an error that names the jar", err)
 	}
 	if _, err := os.Stat(changed); err == nil {

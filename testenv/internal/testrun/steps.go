@@ -191,7 +191,7 @@ func suiteStep(name string) Step {
 // spinnakerTestPattern selects the end-to-end test that starts all five services of Spinnaker.
 const spinnakerTestPattern = "^TestSpinnaker_"
 
-// spinnakerStep checks the main job on Spinnaker with Fiat. Its cases mostly wait for Orca, so all run at the same time.
+// spinnakerStep checks the main job on Spinnaker with Fiat.
 func spinnakerStep() Step {
 	step := withRunPattern(suiteStep("endtoend"), spinnakerTestPattern)
 	step.Name = "spinnaker"

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -61,8 +62,8 @@ func checkChoice[T ~string](path *field.Path, value T, choices ...T) field.Error
 
 func validateToleration(path *field.Path, t corev1.Toleration) field.ErrorList {
 	problems := slices.Concat(
-		checkText(path.Child("key"), t.Key, validation.IsQualifiedName),
-		checkText(path.Child("value"), t.Value, validation.IsValidLabelValue),
+		checkText(path.Child("key"), t.Key, content.IsLabelKey),
+		checkText(path.Child("value"), t.Value, content.IsLabelValue),
 		checkChoice(path.Child("operator"), t.Operator, "Equal", "Exists", "Lt", "Gt"),
 		checkChoice(path.Child("effect"), t.Effect, "NoSchedule", "PreferNoSchedule", "NoExecute"))
 	switch exists := t.Operator == corev1.TolerationOpExists; {

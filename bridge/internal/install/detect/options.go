@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/dsn"
@@ -144,7 +145,7 @@ func (o *Options) validateAgentAccess() error {
 		}
 	}
 	for _, annotation := range o.ServiceAnnotations {
-		if key, _, ok := strings.Cut(annotation, "="); !ok || len(validation.IsQualifiedName(key)) > 0 {
+		if key, _, ok := strings.Cut(annotation, "="); !ok || len(content.IsLabelKey(key)) > 0 {
 			return report.InvalidOptionf("--service-annotation: invalid annotation %q; use KEY=VALUE", annotation)
 		}
 	}
@@ -207,14 +208,14 @@ func readPasswordFile(file string) ([]byte, error) {
 }
 
 func readCAFile(file string) ([]byte, error) {
-	content, err := textfile.ReadBytes(file)
+	certificates, err := textfile.ReadBytes(file)
 	if err != nil {
 		return nil, report.InvalidOptionf("--database-ca-file: %v; specify a PEM file with the database's CA certificates", err)
 	}
-	if !x509.NewCertPool().AppendCertsFromPEM(content) {
+	if !x509.NewCertPool().AppendCertsFromPEM(certificates) {
 		return nil, report.InvalidOptionf("--database-ca-file: %s contains no PEM certificate; specify the database's CA bundle", file)
 	}
-	return content, nil
+	return certificates, nil
 }
 
 // CheckOutputDir returns an error unless the directory is empty or does not exist.
