@@ -9,13 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"helm.sh/helm/v3/pkg/action"
-	"helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/release"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/google/go-cmp/cmp"
@@ -25,8 +20,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestAgent_InstallsOnRealAPIServer installs the agent on a real API server with the Helm and kustomize libraries, and
-// runs the installed pods.
+// TestAgent_InstallsOnRealAPIServer installs the agent on a real API server with Helm and kustomize, and runs the
+// installed pods.
 func TestAgent_InstallsOnRealAPIServer(t *testing.T) {
 	team := newTeamCA(t)
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
@@ -85,36 +80,6 @@ func (x *fixture) createNamespace(t *testing.T, name string) {
 	must.NoError(t, err)
 }
 
-// helmConfig returns the Helm configuration for a namespace of the cluster.
-func (x *fixture) helmConfig(t *testing.T, namespace string) *action.Configuration {
-	t.Helper()
-	flags := genericclioptions.NewConfigFlags(true)
-	flags.KubeConfig, flags.Namespace = &x.env.Clusters[0].Kubeconfig, &namespace
-	config := &action.Configuration{}
-	must.NoError(t, config.Init(flags, namespace, "secret", t.Logf))
-	return config
-}
-
-// helmTimeout limits Helm's waits. kwok makes pods ready within a second, or within a minute on a busy machine.
-const helmTimeout = 5 * time.Minute
-
-func (x *fixture) installChart(t *testing.T, namespace string, values map[string]any) *release.Release {
-	t.Helper()
-	install := action.NewInstall(x.helmConfig(t, namespace))
-	install.ReleaseName, install.Namespace, install.CreateNamespace = "agent", namespace, true
-	install.Wait, install.Timeout = true, helmTimeout
-	rel, err := install.RunWithContext(t.Context(), loadChart(t), values)
-	must.NoError(t, err)
-	return rel
-}
-
-func loadChart(t *testing.T) *chart.Chart {
-	t.Helper()
-	loaded, err := loader.Load(chartDirectory)
-	must.NoError(t, err)
-	return loaded
-}
-
 // accountValues returns the chart values for an agent that serves one account through the fixture's bridge.
 func (x *fixture) accountValues(t *testing.T, account, extra string) map[string]any {
 	t.Helper()
@@ -127,7 +92,7 @@ accounts: [{name: %q, serviceAccount: true}]
 }
 
 // startAgent runs the agent of a Helm release.
-func (x *fixture) startAgent(t *testing.T, rel *release.Release) *agentPod {
+func (x *fixture) startAgent(t *testing.T, rel *helmRelease) *agentPod {
 	t.Helper()
 	all, err := ParseObjects([]byte(rel.Manifest))
 	must.NoError(t, err)
@@ -217,12 +182,9 @@ func (x *fixture) testReleaseLifecycle(t *testing.T) {
 	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), false}})
 	t.Logf("a new agent's account answered an operation %.1f s after the pod had started", time.Since(began).Seconds())
 
-	upgrade := action.NewUpgrade(x.helmConfig(t, namespace))
-	upgrade.Namespace, upgrade.Wait, upgrade.Timeout, upgrade.ReuseValues = namespace, true, helmTimeout, true
-	second, err := upgrade.RunWithContext(t.Context(), "agent", loadChart(t),
-		map[string]any{"replicas": 2, "rbac": map[string]any{"level": "deploy"}})
-	must.NoError(t, err)
-	if second.Version != 2 || second.Info.Status != release.StatusDeployed {
+	second := x.deployChart(t, namespace, map[string]any{"replicas": 2, "rbac": map[string]any{"level": "deploy"}},
+		"upgrade", "--wait", "--reuse-values")
+	if second.Version != 2 || second.Info.Status != "deployed" {
 		t.Errorf("upgraded: version %d, %s", second.Version, second.Info.Status)
 	}
 	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), true},
@@ -233,9 +195,7 @@ func (x *fixture) testReleaseLifecycle(t *testing.T) {
 		t.Errorf("%d disruption budgets for two replicas", len(budgets.Items))
 	}
 
-	rollback := action.NewRollback(x.helmConfig(t, namespace))
-	rollback.Version, rollback.Wait, rollback.Timeout = 1, true, helmTimeout
-	must.NoError(t, rollback.Run("agent"))
+	x.helm(t, namespace, nil, "rollback", "1", "--wait")
 	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), false}})
 
 	// The cluster's nodes are simulated and cannot run the hook's Job. Run its pod locally, and then let Helm
@@ -243,10 +203,7 @@ func (x *fixture) testReleaseLifecycle(t *testing.T) {
 	began = time.Now()
 	x.runPreDeleteHook(t, first, a)
 	t.Logf("an uninstall took the account out of Clouddriver within %.1f s", time.Since(began).Seconds())
-	uninstall := action.NewUninstall(x.helmConfig(t, namespace))
-	uninstall.Wait, uninstall.Timeout = true, helmTimeout
-	_, err = uninstall.Run("agent")
-	must.NoError(t, err)
+	x.helm(t, namespace, nil, "uninstall", "--wait")
 	for what, list := range map[string]func() (int, error){
 		"ClusterRole": func() (int, error) {
 			l, err := x.kube.RbacV1().ClusterRoles().List(t.Context(),
@@ -282,11 +239,8 @@ func (x *fixture) testIdentitySecretIsKept(t *testing.T) {
 	x.installChart(t, namespace, chartValues(t, "token: {value: t, certificateSecret: "+secret+"}"))
 	x.shell(t, "kubectl -n "+namespace+" patch secret "+secret+" -p 'stringData: {certificate.pem: key}'")
 
-	upgrade := action.NewUpgrade(x.helmConfig(t, namespace))
-	upgrade.Namespace = namespace
-	_, err := upgrade.RunWithContext(t.Context(), "agent", loadChart(t),
-		chartValues(t, "token: {secretName: "+secret+", certificateSecret: "+secret+"}"))
-	must.NoError(t, err)
+	x.deployChart(t, namespace, chartValues(t, "token: {secretName: "+secret+", certificateSecret: "+secret+"}"),
+		"upgrade")
 
 	kept, err := x.kube.CoreV1().Secrets(namespace).Get(t.Context(), secret, metav1.GetOptions{})
 	must.NoError(t, err)
@@ -307,7 +261,7 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 	a := x.startAgent(t, first)
 	x.expectOperations(t, "fewer-leaves", nil)
 
-	template := func(r *release.Release) (all []*object, pod corev1.PodTemplateSpec) {
+	template := func(r *helmRelease) (all []*object, pod corev1.PodTemplateSpec) {
 		all, err := ParseObjects([]byte(r.Manifest))
 		must.NoError(t, err)
 		return all, deploymentOf(t, all, "agent-fairlead-agent").Spec.Template
@@ -318,10 +272,7 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 		for _, name := range remaining {
 			accounts = append(accounts, map[string]any{"name": name, "serviceAccount": true})
 		}
-		upgrade := action.NewUpgrade(x.helmConfig(t, namespace))
-		upgrade.Namespace, upgrade.Wait, upgrade.Timeout, upgrade.ReuseValues = namespace, true, helmTimeout, true
-		next, err := upgrade.RunWithContext(t.Context(), "agent", loadChart(t), map[string]any{"accounts": accounts})
-		must.NoError(t, err)
+		next := x.deployChart(t, namespace, map[string]any{"accounts": accounts}, "upgrade", "--wait", "--reuse-values")
 		all, after := template(next)
 		if diff := cmp.Diff(before, after); diff != "" {
 			t.Fatalf("removing an account restarts the pods, so they cannot withdraw it: %s", diff)
@@ -343,13 +294,13 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 }
 
 // runPreDeleteHook runs the pod of the release's pre-delete hook.
-func (x *fixture) runPreDeleteHook(t *testing.T, rel *release.Release, running *agentPod) {
+func (x *fixture) runPreDeleteHook(t *testing.T, rel *helmRelease, running *agentPod) {
 	t.Helper()
 	all, err := ParseObjects([]byte(rel.Manifest))
 	must.NoError(t, err)
 	var hooks []*object
 	for _, hook := range rel.Hooks {
-		if !slices.Equal(hook.Events, []release.HookEvent{release.HookPreDelete}) {
+		if !slices.Equal(hook.Events, []string{"pre-delete"}) {
 			t.Errorf("hook %s runs at %v", hook.Name, hook.Events)
 		}
 		parsed, err := ParseObjects([]byte(hook.Manifest))

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/action"
-	"helm.sh/helm/v3/pkg/lint/support"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -98,7 +96,7 @@ serviceAccountToken: {audience: fairlead}
 func TestChart_MatchesGoldenFiles(t *testing.T) {
 	for name, text := range chartCases {
 		t.Run(name, func(t *testing.T) {
-			got, err := HelmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, text))
+			got, err := helmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, text))
 			must.NoError(t, err)
 			checkGolden(t, filepath.Join("testdata", "chart-"+name+".yaml"), got)
 		})
@@ -120,7 +118,7 @@ func TestChart_GrantsNoUnusedPermissions(t *testing.T) {
 		{"{accounts: [{name: prod-us, kubeconfigFile: 'encryptedFile:k8s!n:us!k:config'}], rbac: {extraRules: [{apiGroups: [''], resources: [secrets], resourceNames: [us], verbs: [get]}]}}", 1, true},
 	} {
 		all := renderObjects(t, func() ([]byte, error) {
-			return HelmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, c.values))
+			return helmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, c.values))
 		})
 		rules, bindings := 0, 0
 		for _, o := range all {
@@ -142,12 +140,8 @@ func TestChart_GrantsNoUnusedPermissions(t *testing.T) {
 }
 
 func TestChart_PassesHelmLint(t *testing.T) {
-	result := action.NewLint().Run([]string{chartDirectory}, chartValues(t, ""))
-	for _, m := range result.Messages {
-		if m.Severity >= support.WarningSev {
-			t.Error(m)
-		}
-	}
+	_, err := runHelm(chartValues(t, ""), "lint", "--strict", "--kube-version="+helmKubeVersion, chartDirectory)
+	must.NoError(t, err)
 }
 
 func TestChart_RejectsInvalidValues(t *testing.T) {
@@ -177,7 +171,7 @@ func TestChart_RejectsInvalidValues(t *testing.T) {
 		`securityContext: {readOnlyRootFilesystem: "no"}`:           "/securityContext/readOnlyRootFilesystem",
 		`replicas: "2"`:                                             "/replicas",
 	} {
-		_, err := HelmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, text))
+		_, err := helmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, text))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
@@ -239,7 +233,7 @@ func TestSingleFileManifest_MatchesKustomizeOutput(t *testing.T) {
 func TestChart_MatchesKustomizations(t *testing.T) {
 	for _, level := range []string{"view", "deploy"} {
 		byHelm := renderObjects(t, func() ([]byte, error) {
-			return HelmTemplate(chartDirectory, "fairlead-agent", "fairlead", chartValues(t, "rbac: {level: "+level+
+			return helmTemplate(chartDirectory, "fairlead-agent", "fairlead", chartValues(t, "rbac: {level: "+level+
 				"}"))
 		})
 		byKustomize := renderObjects(t, func() ([]byte, error) { return buildOverlay(t, "agent", "rbac-"+level) })
@@ -270,11 +264,7 @@ func TestChart_MatchesKustomizations(t *testing.T) {
 // requires a read-only root file system.
 func TestChart_PodsMeetRestrictedStandard(t *testing.T) {
 	for name, text := range chartCases {
-		rendered := renderChart(t, loadChart(t), text)
-		manifests := rendered.Manifest
-		for _, hook := range rendered.Hooks {
-			manifests += "\n---\n" + hook.Manifest
-		}
+		manifests := renderChart(t, copyChart(t), text).Manifest
 		for _, o := range renderObjects(t, func() ([]byte, error) { return []byte(manifests), nil }) {
 			var template corev1.PodTemplateSpec
 			switch o.GetKind() {

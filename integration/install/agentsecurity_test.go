@@ -5,25 +5,23 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/release"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // renderChart renders a chart for a cluster that serves additional APIs.
-func renderChart(t *testing.T, c *chart.Chart, text string, apis ...string) *release.Release {
+func renderChart(t *testing.T, chart, text string, apis ...string) renderedChart {
 	t.Helper()
-	rendered, err := renderForCluster(t, fakeAPIServer(t), c, text, apis...)
+	rendered, err := renderForCluster(t, fakeAPIServer(t), chart, text, apis...)
 	must.NoError(t, err)
 	return rendered
 }
 
 // chartPods returns the pods of the Deployment and of the uninstall Job.
-func chartPods(t *testing.T, rendered *release.Release) []corev1.PodSpec {
+func chartPods(t *testing.T, rendered renderedChart) []corev1.PodSpec {
 	t.Helper()
-	all, err := ParseObjects([]byte(rendered.Manifest + "\n---\n" + rendered.Hooks[0].Manifest))
+	all, err := ParseObjects([]byte(rendered.Manifest))
 	must.NoError(t, err)
 	return []corev1.PodSpec{deploymentOf(t, all, "fairlead-agent").Spec.Template.Spec,
 		findObject[job](t, all, "Job", "fairlead-agent-leave").Spec.Template.Spec}
@@ -52,7 +50,7 @@ func TestChart_OmitsFixedIDsOnOpenShift(t *testing.T) {
 		// "helm upgrade --reuse-values" from an earlier release has none of these values.
 		{"{openshift: null, podSecurityContext: null, securityContext: null}", other, fixed, fixed},
 	} {
-		for _, pod := range chartPods(t, renderChart(t, loadChart(t), test.values, test.api)) {
+		for _, pod := range chartPods(t, renderChart(t, copyChart(t), test.values, test.api)) {
 			if diff := cmp.Diff(restrictedPod(test.user, test.group), pod.SecurityContext); diff != "" {
 				t.Errorf("%q with %s: %s", test.values, test.api, diff)
 			}
@@ -63,7 +61,7 @@ func TestChart_OmitsFixedIDsOnOpenShift(t *testing.T) {
 func TestChart_OverridesContainerSecurityContext(t *testing.T) {
 	want := &corev1.SecurityContext{ReadOnlyRootFilesystem: new(false), AllowPrivilegeEscalation: new(false),
 		Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}}
-	for _, pod := range chartPods(t, renderChart(t, loadChart(t), "securityContext: {readOnlyRootFilesystem: false}")) {
+	for _, pod := range chartPods(t, renderChart(t, copyChart(t), "securityContext: {readOnlyRootFilesystem: false}")) {
 		if diff := cmp.Diff(want, pod.Containers[0].SecurityContext); diff != "" {
 			t.Error(diff)
 		}
@@ -90,12 +88,12 @@ func TestChart_ExplainsPlaceholderImage(t *testing.T) {
 		{"9.1.0", "", true, false},
 		{"9.1.0", repository, false, false},
 	} {
-		c := loadChart(t)
+		c := copyChart(t)
 		if test.appVersion != "" {
-			c.Metadata.AppVersion = test.appVersion
+			c = copyChart(t, "appVersion: "+test.appVersion)
 		}
 		rendered := renderChart(t, c, "image: {"+test.image+"}")
-		for _, text := range []string{rendered.Info.Notes, rendered.Manifest} {
+		for _, text := range []string{rendered.Notes, rendered.Manifest} {
 			if strings.Contains(text, "image.repository to") != test.wantRepository ||
 				strings.Contains(text, "image.tag to") != test.wantTag {
 				t.Errorf("%+v:\n%s", test, text)

@@ -3,10 +3,6 @@ package install
 import (
 	"regexp"
 	"testing"
-
-	"helm.sh/helm/v3/pkg/action"
-
-	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // testChartCacheFields checks that only a new release gets reduced rows by default, and that upgrades keep the value.
@@ -24,11 +20,7 @@ func (x *fixture) testChartCacheFields(t *testing.T) {
 			if i == 0 {
 				manifest = x.installChart(t, namespace, values).Manifest
 			} else {
-				upgrade := action.NewUpgrade(x.helmConfig(t, namespace))
-				upgrade.Namespace = namespace
-				rel, err := upgrade.RunWithContext(t.Context(), "agent", loadChart(t), values)
-				must.NoError(t, err)
-				manifest = rel.Manifest
+				manifest = x.deployChart(t, namespace, values, "upgrade").Manifest
 			}
 			if got := regexp.MustCompile(`cacheFields: (\w+)|$`).FindStringSubmatch(manifest)[1]; got != s.want {
 				t.Errorf("%s, step %d: got the setting %q, want %q", namespace, i, got, s.want)

@@ -13,7 +13,7 @@ import (
 func renderAccount(t *testing.T, account map[string]any) error {
 	values := chartValues(t, "")
 	values["accounts"] = []any{account}
-	_, err := HelmTemplate(chartDirectory, "prod", "fairlead", values)
+	_, err := helmTemplate(chartDirectory, "prod", "fairlead", values)
 	return err
 }
 
@@ -65,7 +65,7 @@ func TestChart_RejectsPlaceholderInAccountNameOnlyForCluster(t *testing.T) {
 		t.Errorf("helm template must leave the placeholder for a later step: %v", err)
 	}
 	const values = `accounts: [{name: "edge-${n}", serviceAccount: true}]`
-	_, err := renderForCluster(t, fakeAPIServer(t), loadChart(t), values)
+	_, err := renderForCluster(t, fakeAPIServer(t), copyChart(t), values)
 	if err == nil || !strings.Contains(err.Error(), "unreplaced placeholder") {
 		t.Errorf("got %v, want an error about the placeholder", err)
 	}

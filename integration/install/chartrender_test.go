@@ -10,21 +10,17 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"helm.sh/helm/v3/pkg/action"
-	"helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/release"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
-	"k8s.io/cli-runtime/pkg/genericclioptions"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// fakeAPIServer answers the chart's lookups for a cluster that has only the resources at the given paths.
-func fakeAPIServer(t *testing.T, existing ...string) genericclioptions.RESTClientGetter {
+// fakeAPIServer answers the chart's lookups for a cluster that has only the resources at the given paths. It
+// returns its URL.
+func fakeAPIServer(t *testing.T, existing ...string) string {
 	const resourceList = `{"kind": "APIResourceList", "resources": [{"name": %q, "kind": %q, "namespaced": %t}]}`
 	responses := map[string]string{
 		"/api/v1": fmt.Sprintf(resourceList, "configmaps", "ConfigMap", true),
@@ -45,28 +41,35 @@ func fakeAPIServer(t *testing.T, existing ...string) genericclioptions.RESTClien
 		fmt.Fprint(w, response)
 	}))
 	t.Cleanup(server.Close)
-
-	flags := genericclioptions.NewConfigFlags(false)
-	flags.APIServer, flags.KubeConfig = &server.URL, new("/dev/null")
-	return flags
+	return server.URL
 }
 
-// renderForCluster renders a chart as "helm install" does, for a cluster that serves additional APIs.
-func renderForCluster(t *testing.T, cluster genericclioptions.RESTClientGetter, c *chart.Chart, values string,
-	apis ...string) (*release.Release, error) {
+// renderedChart is what "helm install" would apply and print. Manifest includes the hooks.
+type renderedChart struct{ Manifest, Notes string }
+
+// renderForCluster renders a copy of the chart as "helm install" does, for a cluster that serves additional APIs.
+func renderForCluster(t *testing.T, apiServer, chart, values string, apis ...string) (renderedChart, error) {
 	t.Helper()
-	install := action.NewInstall(&action.Configuration{RESTClientGetter: cluster})
-	install.DryRunOption, install.ClientOnly, install.APIVersions = "server", true, apis
-	install.ReleaseName, install.Namespace = "fairlead-agent", "fairlead"
-	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.34.2", Major: "1", Minor: "34"}
-	return install.Run(c, chartValues(t, values))
+	addResultTemplate(t, chart, `include (print .Template.BasePath "/NOTES.txt") .`)
+	flags := []string{"--dry-run=server", "--kube-apiserver=" + apiServer}
+	for _, api := range apis {
+		flags = append(flags, "--api-versions="+api)
+	}
+	manifests, err := helmTemplate(chart, "fairlead-agent", "fairlead", chartValues(t, values), flags...)
+	if err != nil {
+		return renderedChart{}, err
+	}
+
+	var rendered renderedChart
+	rendered.Manifest = cutResult(t, manifests, &rendered.Notes)
+	return rendered, nil
 }
 
 // templateObjects returns the resources that "helm template" prints.
 func templateObjects(t *testing.T, name, namespace, values string) []*object {
 	t.Helper()
 	return renderObjects(t, func() ([]byte, error) {
-		return HelmTemplate(chartDirectory, name, namespace, chartValues(t, values))
+		return helmTemplate(chartDirectory, name, namespace, chartValues(t, values))
 	})
 }
 
@@ -74,8 +77,7 @@ func templateObjects(t *testing.T, name, namespace, values string) []*object {
 func TestChart_HasValidLabelsForEveryVersion(t *testing.T) {
 	for _, version := range []string{"9.1.0+0123456789ab", "9.1.0-dev.20260102150405-g0123456789ab+0123456789ab",
 		"9.1.0-" + strings.Repeat("a", 41) + "+0123456789ab"} {
-		c := loadChart(t)
-		c.Metadata.Version, c.Metadata.AppVersion = version, version
+		c := copyChart(t, "version: "+version, "appVersion: "+version)
 		all, err := ParseObjects([]byte(renderChart(t, c, "").Manifest))
 		must.NoError(t, err)
 		for _, o := range all {
@@ -94,7 +96,7 @@ func TestChart_TemplateIsRepeatableAndHasNoHooks(t *testing.T) {
 			t.Errorf("%s: a second rendering differs: %s", name, diff)
 		}
 		for _, o := range all {
-			if hook := o.GetAnnotations()[release.HookAnnotation]; hook != "" {
+			if hook := o.GetAnnotations()["helm.sh/hook"]; hook != "" {
 				t.Errorf("%s: %s %s is a %s hook", name, o.GetKind(), o.GetName(), hook)
 			}
 		}
@@ -142,7 +144,7 @@ func TestChart_ReleasesShareNoResources(t *testing.T) {
 // Without a namespace, the command would remove the release of that name in the current namespace.
 func TestChart_NotesNameTheNamespaceInEveryCommand(t *testing.T) {
 	commands := 0
-	for line := range strings.Lines(renderChart(t, loadChart(t), "").Info.Notes) {
+	for line := range strings.Lines(renderChart(t, copyChart(t), "").Notes) {
 		if !strings.HasPrefix(line, "  ") {
 			continue
 		}
@@ -229,7 +231,7 @@ func TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster(t *testing.T) {
 		"copied default of 0.5.0":   {values: "rbac: {namespaces: []}", want: "warned"},
 		"already for whole cluster": {limited + "rbac: {namespaces: []}", []string{config, binding}, "warned"},
 	} {
-		rendered, err := renderForCluster(t, fakeAPIServer(t, test.existing...), loadChart(t), test.values)
+		rendered, err := renderForCluster(t, fakeAPIServer(t, test.existing...), copyChart(t), test.values)
 		got := "accepted"
 		const warning = "WARNING: rbac.namespaces is empty"
 		switch {
@@ -237,7 +239,7 @@ func TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster(t *testing.T) {
 			got = "rejected"
 		case err != nil:
 			t.Fatalf("%s: %v", name, err)
-		case strings.Contains(rendered.Info.Notes, warning) && strings.Contains(rendered.Manifest, warning):
+		case strings.Contains(rendered.Notes, warning) && strings.Contains(rendered.Manifest, warning):
 			got = "warned"
 		}
 		if got != test.want {

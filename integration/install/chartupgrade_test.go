@@ -21,7 +21,7 @@ func TestChart_LeavesOnlyRenamedClusterRolesOf050(t *testing.T) {
 	for _, namespace := range []string{"fairlead", "team-a"} {
 		current := templateObjects(t, "prod", namespace, values)
 		released := renderObjects(t, func() ([]byte, error) {
-			return HelmTemplate(releasedChart, "prod", namespace, chartValues(t, values))
+			return helmTemplate(releasedChart, "prod", namespace, chartValues(t, values))
 		})
 
 		cluster, want := map[string]bool{}, map[string]bool{}

@@ -177,7 +177,7 @@ func (f *fleetMove) startAgents(t *testing.T) {
 		values["token"] = map[string]any{"value": f.token} // A process cannot store its key in a Secret.
 		values["rbac"] = map[string]any{"create": name != teamAccount}
 		all := renderObjects(t, func() ([]byte, error) {
-			return HelmTemplate(chartDirectory, "fairlead-agent", name, values)
+			return helmTemplate(chartDirectory, "fairlead-agent", name, values)
 		})
 		f.apply(t, all)
 		newAgentPod(t, f.env, all, deploymentOf(t, all, "fairlead-agent").Spec.Template, name).run()

@@ -29,15 +29,10 @@ func (x *fixture) shell(t *testing.T, script string) string {
 	must.NoError(t, err)
 	tools := filepath.Join(sharedDir, "tools")
 	must.NoError(t, os.MkdirAll(tools, 0o755))
-	helm := filepath.Join(tools, "helm")
-	if _, err := os.Stat(helm); err != nil {
-		if out, err := exec.Command("go", "build", "-o", helm,
-			"helm.sh/helm/v3/cmd/helm").CombinedOutput(); err != nil {
-			t.Fatalf("helm: %v: %s", err, out)
-		}
-	}
+	helm, err := findHelm()
+	must.NoError(t, err)
 	for name, program := range map[string]string{"kubectl": x.env.Kubectl, "fairlead": built["fairlead"][0],
-		"fairlead-bridge": built["fairlead-bridge"][0], "fairlead-agent": built["fairlead-agent"][0]} {
+		"fairlead-bridge": built["fairlead-bridge"][0], "fairlead-agent": built["fairlead-agent"][0], "helm": helm} {
 		link := filepath.Join(tools, name)
 		_ = os.Remove(link) // an earlier environment may have created the link
 		must.NoError(t, os.Symlink(program, link))

@@ -93,7 +93,7 @@ affinity:
 rbac: {namespaces: [shop, pay], extraRules: [{apiGroups: [""], resources: [namespaces], verbs: [get]}]}
 `},
 	} {
-		rendered, err := HelmTemplate(chartDirectory, "fairlead-agent", "fairlead",
+		rendered, err := helmTemplate(chartDirectory, "fairlead-agent", "fairlead",
 			chartValues(t, test.values+"accounts: [{name: same, serviceAccount: true"+test.account+"}]"))
 		must.NoError(t, err)
 		want, flags := valueEffects(t, string(rendered)), valuesFlag(t, test.values)

@@ -9,7 +9,6 @@ import (
 	"text/template"
 
 	"github.com/google/go-cmp/cmp"
-	"helm.sh/helm/v3/pkg/strvals"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
@@ -80,10 +79,23 @@ func argoCDValues(t *testing.T, dir, name string) map[string]any {
 	must.NoError(t, yaml.Unmarshal([]byte(text.String()), &set))
 	helm := set.Spec.Template.Spec.Sources[0].Helm
 	values := parseValues(t, readFile(t, filepath.Join(dir, filepath.Base(helm.ValueFiles[0]))))
+	var flags []string
 	for _, parameter := range helm.Parameters {
-		must.NoError(t, strvals.ParseIntoString(parameter.Name+"="+parameter.Value, values))
+		flags = append(flags, "--set-string="+parameter.Name+"="+parameter.Value)
 	}
-	return values
+
+	// A chart without defaults and templates has exactly the values that Helm is given.
+	chart := t.TempDir()
+	must.NoError(t, os.Mkdir(filepath.Join(chart, "templates"), 0o755))
+	metadata := readFile(t, filepath.Join(chartDirectory, "Chart.yaml"))
+	must.NoError(t, os.WriteFile(filepath.Join(chart, "Chart.yaml"), []byte(metadata), 0o644))
+	addResultTemplate(t, chart, ".Values")
+	manifests, err := helmTemplate(chart, "fairlead-agent", "fairlead", values, flags...)
+	must.NoError(t, err)
+
+	var merged map[string]any
+	cutResult(t, manifests, &merged)
+	return merged
 }
 
 func TestLifecycleExamples_RenderTheSameAgent(t *testing.T) {
@@ -98,7 +110,7 @@ func TestLifecycleExamples_RenderTheSameAgent(t *testing.T) {
 	}
 
 	all := renderObjects(t, func() ([]byte, error) {
-		return HelmTemplate(chartDirectory, "fairlead-agent", "fairlead", want)
+		return helmTemplate(chartDirectory, "fairlead-agent", "fairlead", want)
 	})
 	for _, o := range all {
 		if o.GetKind() == "Secret" {

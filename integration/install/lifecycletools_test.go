@@ -37,10 +37,9 @@ type templateTool struct{ helm string }
 
 // newTemplateTool uses a released Helm, because a build from source assumes Kubernetes 1.20.
 func newTemplateTool(t *testing.T) templateTool {
-	path, err := exec.CommandContext(t.Context(), "go", "run", "-C", "../..", "./testenv/cmd/prepare", "path",
-		"helm").Output()
+	path, err := findTool("helm")
 	must.NoError(t, err)
-	return templateTool{strings.TrimSpace(string(path))}
+	return templateTool{path}
 }
 
 func (templateTool) prepare(t *testing.T, c *fleetCluster) { c.run(t, "create secret") }

@@ -110,7 +110,7 @@ func TestNetworkPolicies_AllowOnlyDocumentedTraffic(t *testing.T) {
 	})
 	for name, render := range map[string]func() ([]byte, error){
 		"the chart": func() ([]byte, error) {
-			return HelmTemplate(chartDirectory, "fairlead-agent", "fairlead", map[string]any{
+			return helmTemplate(chartDirectory, "fairlead-agent", "fairlead", map[string]any{
 				"bridge": map[string]any{
 					"address": "bridge:9091", "caPin": "sha256:" + strings.Repeat("ab", 32),
 				},

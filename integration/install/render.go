@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"helm.sh/helm/v3/pkg/action"
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/yaml"
@@ -30,27 +27,6 @@ func runKustomize(files filesys.FileSystem, directory string) ([]byte, error) {
 		return nil, err
 	}
 	return rendered.AsYaml()
-}
-
-// HelmTemplate renders a chart as `helm template` does, with hooks, for a release in a namespace.
-func HelmTemplate(chart, release, namespace string, values map[string]any) ([]byte, error) {
-	loaded, err := loader.Load(chart)
-	if err != nil {
-		return nil, err
-	}
-	install := action.NewInstall(&action.Configuration{})
-	install.DryRun, install.ClientOnly, install.Replace = true, true, true
-	install.ReleaseName, install.Namespace = release, namespace
-	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.34.2", Major: "1", Minor: "34"}
-	rendered, err := install.Run(loaded, values)
-	if err != nil {
-		return nil, err
-	}
-	out := bytes.NewBufferString(rendered.Manifest)
-	for _, hook := range rendered.Hooks {
-		fmt.Fprintf(out, "---\n%s\n", hook.Manifest)
-	}
-	return out.Bytes(), nil
 }
 
 // ParseObjects parses a stream of manifests.

@@ -127,7 +127,7 @@ func (x *fixture) applyPodMonitors(t *testing.T) {
 	x.apply(t, renderObjects(t, func() ([]byte, error) { return os.ReadFile("testdata/operator/podmonitor.yaml") }))
 	x.shell(t, "kubectl wait --for=condition=Established --timeout=60s customresourcedefinition/podmonitors.monitoring.coreos.com && until kubectl get podmonitors -A; do :; done")
 	chart := renderObjects(t, func() ([]byte, error) {
-		return HelmTemplate(chartDirectory, "prod", "spinnaker", chartValues(t, "podMonitor: {enabled: true}"))
+		return helmTemplate(chartDirectory, "prod", "spinnaker", chartValues(t, "podMonitor: {enabled: true}"))
 	})
 	x.apply(t, slices.DeleteFunc(chart, func(o *object) bool { return o.GetKind() != "PodMonitor" }))
 	x.apply(t, renderObjects(t, func() ([]byte, error) {

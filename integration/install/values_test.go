@@ -29,7 +29,7 @@ func TestChart_AcceptsMigratedArmoryValues(t *testing.T) {
 		if bridge["address"] == "" {
 			bridge["address"] = "bridges.example.com:9091"
 		}
-		rendered, err := HelmTemplate(chartDirectory, "prod", "fairlead", migrated)
+		rendered, err := helmTemplate(chartDirectory, "prod", "fairlead", migrated)
 		if err != nil {
 			t.Errorf("%s: %v", file, err)
 			continue

@@ -8,7 +8,7 @@ import (
 )
 
 func TestVault_PodsHaveLoginTokenAndFiles(t *testing.T) {
-	pods := map[string]corev1.PodSpec{"chart": chartPods(t, renderChart(t, loadChart(t), `
+	pods := map[string]corev1.PodSpec{"chart": chartPods(t, renderChart(t, copyChart(t), `
 config: {secrets: {vault: {url: "https://vault.example.com:8200", authMethod: KUBERNETES, role: fairlead}}}
 accounts: [{name: prod-eu, kubeconfigFile: "encryptedFile:vault!e:secret!p:clusters/prod-eu!k:kubeconfig"}]
 extraVolumes: [{name: vault, secret: {secretName: fairlead-agent-vault}}]

@@ -10,7 +10,7 @@
 //	prepare path java    prints the home of the JDK that builds the plugin
 //	prepare path docker  prints the directory of Debian's Docker packages, unpacked if necessary
 //	prepare path nodejs  prints the directory of node; node-modules prints that of the Deck plugin's npm packages
-//	prepare path TOOL    prints the path of actionlint, cosign, govulncheck or helm, installed if necessary
+//	prepare path TOOL    prints the path of actionlint, cosign, govulncheck, helm or helm3, installed if necessary
 package main
 
 import (

@@ -3,6 +3,7 @@ package build
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -18,48 +19,53 @@ type pinnedTool struct {
 	source string
 }
 
-func pinnedTools() []pinnedTool {
-	return []pinnedTool{
-		{
+func pinnedTools() map[string]pinnedTool {
+	return map[string]pinnedTool{
+		"actionlint": {
 			prebuiltPackage{name: "actionlint", version: "1.7.12", versionLimit: "2.0.0",
 				programs: []string{"actionlint"}},
 			"github.com/rhysd/actionlint/cmd/actionlint",
 		},
 		// Other versions of cosign differ in the flags that keep signing and verification offline.
-		{
+		"cosign": {
 			prebuiltPackage{name: "cosign", version: "3.0.4", versionLimit: "3.0.5", programs: []string{"cosign"},
 				versionArg: "version"},
 			"github.com/sigstore/cosign/v3/cmd/cosign",
 		},
-		{prebuiltPackage{version: "1.11.0", programs: []string{"govulncheck"}}, "golang.org/x/vuln/cmd/govulncheck"},
-		{
+		"govulncheck": {
+			prebuiltPackage{version: "1.11.0", programs: []string{"govulncheck"}},
+			"golang.org/x/vuln/cmd/govulncheck",
+		},
+		"helm": {
 			prebuiltPackage{
 				name: "kubernetes-helm", version: "4.2.0", versionLimit: "5.0.0", programs: []string{"helm"},
 				versionArg: "version",
 			},
 			"helm.sh/helm/v4/cmd/helm",
 		},
+		"helm3": {
+			prebuiltPackage{
+				name: "kubernetes-helm", version: "3.19.0", versionLimit: "4.0.0", programs: []string{"helm"},
+				versionArg: "version",
+			},
+			"helm.sh/helm/v3/cmd/helm",
+		},
 	}
 }
 
-// PinnedTool returns the path of actionlint, cosign, govulncheck or helm. It uses PATH if the version fits, then
-// conda-forge, and otherwise builds the tool from source.
+// PinnedTool returns the path of one of pinnedTools. It uses PATH if the version fits, then conda-forge, and otherwise
+// builds the tool from source.
 func (c *Cache) PinnedTool(ctx context.Context, name string) (string, error) {
-	tools := pinnedTools()
-	i := slices.IndexFunc(tools, func(t pinnedTool) bool { return t.programs[0] == name })
-	if i < 0 {
-		var names []string
-		for _, t := range tools {
-			names = append(names, t.programs[0])
-		}
+	tool, isKnown := pinnedTools()[name]
+	if !isKnown {
+		names := slices.Sorted(maps.Keys(pinnedTools()))
 		return "", fmt.Errorf("unknown tool %q: choose from %s", name, strings.Join(names, ", "))
 	}
-	tool := tools[i]
 	if tool.name != "" {
 		if dir, err := c.findPrebuilt(ctx, tool.prebuiltPackage); err != nil {
 			return "", err
 		} else if dir != "" {
-			return filepath.Join(dir, name), nil
+			return filepath.Join(dir, tool.programs[0]), nil
 		}
 	}
 	// govulncheck can only analyze code for the Go version that it was built with.
@@ -80,5 +86,5 @@ func (c *Cache) PinnedTool(ctx context.Context, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return filepath.Join(dir, name), nil
+	return filepath.Join(dir, tool.programs[0]), nil
 }

@@ -107,8 +107,7 @@ xargs -0 -n1 go mod edit -json >/dev/null`}
 }
 
 // lintStep checks all modules of testenv/lint.work in one run. The linter keys its cache by go.mod, so separate runs
-// would each analyze the standard library, client-go and gRPC again. The install suite needs its own run, because
-// Helm holds its client-go back.
+// would each analyze the standard library, client-go and gRPC again.
 //
 // Cached findings have absolute paths, and the linter reads those files to apply exclusions. A cache shared with
 // another checkout would make the result depend on that checkout.
@@ -117,16 +116,12 @@ xargs -0 -n1 go mod edit -json >/dev/null`}
 func lintStep() Step {
 	env, parallel := build.BulkCompiler()
 	return Step{Name: "lint", Env: []string{"GOGC=300", "GOMEMLIMIT=6GiB"}, Script: toolsPathScript + `
-export GOLANGCI_LINT_CACHE="$PWD/bin/lint-cache"
-lint() {
-  # The linter would download and compile the packages too, but with slower settings.
-  GOMAXPROCS=16 go list -e -test "$@" >/dev/null
-  ` + strings.Join(env, " ") + " nice go list " + parallel + ` -deps -e -test -export "$@" >/dev/null
-  nice golangci-lint run --timeout=0 --allow-serial-runners "$@"
-}
-GOWORK="$PWD/testenv/lint.work" lint ./... ./images/... ./integration/monitoring/...
-cd integration/install
-lint ./...`}
+export GOLANGCI_LINT_CACHE="$PWD/bin/lint-cache" GOWORK="$PWD/testenv/lint.work"
+patterns="./... ./images/... ./integration/install/... ./integration/monitoring/..."
+# The linter would download and compile the packages too, but with slower settings.
+GOMAXPROCS=16 go list -e -test $patterns >/dev/null
+` + strings.Join(env, " ") + " nice go list " + parallel + ` -deps -e -test -export $patterns >/dev/null
+nice golangci-lint run --timeout=0 --allow-serial-runners $patterns`}
 }
 
 func javaLintStep() Step { return Step{Name: "lint-java", Script: "make -s lint-java"} }

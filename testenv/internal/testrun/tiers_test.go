@@ -110,8 +110,7 @@ func TestLintStep_IncludesEveryModuleWithTests(t *testing.T) {
 	for _, pkg := range packages {
 		for dir := path.Clean(pkg); dir != "."; dir = path.Dir(dir) {
 			_, err := os.Stat(path.Join(repository, dir, "go.mod"))
-			isLinted := slices.Contains(patterns, "./"+dir+"/...") || slices.Contains(patterns, dir)
-			if err == nil && !isLinted {
+			if err == nil && !slices.Contains(patterns, "./"+dir+"/...") {
 				t.Errorf("the linter does not check %s: add %s to lintStep and to testenv/lint.work", pkg, dir)
 			}
 		}
