@@ -207,7 +207,12 @@ func (e *Env) update(ctx context.Context, change func(*Env)) error {
 }
 
 // Down stops all processes of the environment. Logs and configuration remain in its directory.
-func (e *Env) Down(ctx context.Context) error { return Down(ctx, e.dir) }
+func (e *Env) Down(ctx context.Context) error {
+	if e.canBeKilled {
+		return stopAll(ctx, e.dir, 0) // The data is discarded, and the components would wait for each other.
+	}
+	return Down(ctx, e.dir)
+}
 
 // Down stops all processes that were started in dir, even if the environment never became ready. It affects no other
 // process, and succeeds if nothing is running.

@@ -57,7 +57,7 @@ func (s *SharedEnv) Close(keepLogs bool) (logDir string, err error) {
 		return "", nil
 	}
 	if s.env != nil {
-		err = stopAll(context.Background(), s.dir, gracePeriodFor(s.Options))
+		err = s.env.Down(context.Background())
 	}
 	if keepLogs {
 		return s.dir, err

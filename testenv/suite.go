@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
@@ -29,21 +28,11 @@ func UpForTest(t testing.TB, options Options) *Env {
 		if t.Failed() {
 			env.showLogs(t)
 		}
-		if err := stopAll(context.Background(), env.dir, gracePeriodFor(options)); err != nil {
+		if err := env.Down(context.Background()); err != nil {
 			t.Error(err)
 		}
 	})
 	return env
-}
-
-// gracePeriodFor returns the shutdown grace period for a test's environment. It is normally zero, because the data is
-// discarded and components would wait for each other. However, a container only stops if its Docker client is
-// terminated gracefully.
-func gracePeriodFor(options Options) time.Duration {
-	if options.VaultContainer || options.Cluster == DockerCluster {
-		return shutdownGracePeriod
-	}
-	return 0
 }
 
 // showLogs prints the last lines of the logs of Fairlead's programs and the Spinnaker services.

@@ -109,6 +109,7 @@ func newLauncher(options Options) (*launcher, error) {
 		env: &Env{
 			dir:            options.Dir,
 			diesWithParent: options.DiesWithParent,
+			canBeKilled:    !options.VaultContainer && options.Cluster != DockerCluster,
 			Clusters:       []KubeCluster{},
 			Bridges:        []Bridge{},
 			Agents:         []Agent{},

@@ -30,6 +30,9 @@ func needsRace(pkg string) bool {
 // racesInGate reports whether the gate runs pkg with the race detector. It selects the packages of the main job, and
 // other concurrent packages whose tests are short.
 func racesInGate(pkg string) bool {
+	if pkg == "./bridge/internal/admin/console" {
+		return false // With the race detector, its browser tests keep a core busy for over ten minutes.
+	}
 	return slices.ContainsFunc([]string{
 		"./agent", "./bridge/internal/core/cache", "./bridge/internal/core/operations", "./bridge/internal/core/plugin",
 		"./bridge/internal/core/session",

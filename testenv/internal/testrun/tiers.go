@@ -66,6 +66,9 @@ func testTier(unit []string) Plan {
 // release before the previous one.
 const longCompatTestsPattern = "WithClouddriver|OnPostgres|KeepsGroupsOf030|RequiredSteps_|MixedBridges_|RollbackTo050_"
 
+// ownClouddriverTestPattern selects the unit test that starts a Clouddriver. Only test-all runs it.
+const ownClouddriverTestPattern = "^TestBuiltInAccounts_InRealClouddriver$"
+
 // ciTier is the part of the gate that follows testTier.
 func ciTier(root string, unit []string) Plan {
 	plain, raced := unitSteps(unit, racesInGate)
@@ -82,7 +85,8 @@ func ciTier(root string, unit []string) Plan {
 		}},
 		// Long suites come first, so that none of them runs alone at the end.
 		{Jobs: jobs(), Steps: []Step{
-			inBackground(lintStep()), raced, robustness, convergenceGateStep(), deferred,
+			inBackground(lintStep()), raced, robustness, convergenceGateStep(),
+			withSkipPattern(deferred, ownClouddriverTestPattern),
 			withSkipPattern(suiteStep("compat"), longCompatTestsPattern), postgresGateStep(),
 			withRunPattern(suiteStep("node"), "^TestCanary_"),
 		}},
