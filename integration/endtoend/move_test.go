@@ -2,7 +2,9 @@ package endtoend
 
 import (
 	"context"
+	"errors"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -24,22 +26,20 @@ func (s *spinnaker) testMove(t *testing.T) {
 	app := newApplication(t, s.Env, moveApp)
 	app.Account = movedAccount
 	s.deploy(ctx, t, app, 1, "built-in")
-	if n := s.countChanges(ctx, t); n != 0 {
-		t.Fatalf("the agent made %d changes before the move", n)
-	}
 
+	movedAt := time.Now()
 	s.runCLI(ctx, t, "adopt", "--accounts", movedAccount)
 	s.runCLI(ctx, t, "adopt", "--apply", "--soak", "5s", "--accounts", movedAccount)
 	s.expectUsable(ctx, t, app, 2, "moved")
-	changesOfAgent := s.countChanges(ctx, t)
-	if changesOfAgent == 0 {
-		t.Error("the deploy after the move did not use the agent")
-	}
 
+	movedBackAt := time.Now()
 	s.runCLI(ctx, t, "adopt", "--rollback", "--yes", "--accounts", movedAccount)
 	s.expectUsable(ctx, t, app, 3, "moved back")
-	if n := s.countChanges(ctx, t); n != changesOfAgent {
-		t.Errorf("the agent made %d changes after the move back", n-changesOfAgent)
+
+	for _, change := range s.awaitAgentChanges(ctx, t) {
+		if at := change.GetReceived().AsTime(); at.Before(movedAt) || at.After(movedBackAt) {
+			t.Errorf("the agent changed the built-in account: %v", change)
+		}
 	}
 }
 
@@ -57,13 +57,21 @@ func (s *spinnaker) expectUsable(ctx context.Context, t *testing.T, app *scenari
 	}
 }
 
-// countChanges returns the number of changes to movedAccount in the bridge's history.
-func (s *spinnaker) countChanges(ctx context.Context, t *testing.T) int {
+// awaitAgentChanges waits until the bridge's history has changes to movedAccount, and returns them.
+func (s *spinnaker) awaitAgentChanges(ctx context.Context, t *testing.T) (changes []*adminv1.Operation) {
 	t.Helper()
 	admin, err := s.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	history, err := admin.ListOperations(ctx,
-		connect.NewRequest(&adminv1.ListOperationsRequest{Account: movedAccount, Mutations: true}))
-	must.NoError(t, err)
-	return len(history.Msg.GetOperations())
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+		history, err := admin.ListOperations(ctx,
+			connect.NewRequest(&adminv1.ListOperationsRequest{Account: movedAccount, Mutations: true}))
+		if err != nil {
+			return err
+		}
+		if changes = history.Msg.GetOperations(); len(changes) == 0 {
+			return errors.New("the deploy after the move did not use the agent")
+		}
+		return nil
+	}))
+	return changes
 }

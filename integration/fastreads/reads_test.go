@@ -102,9 +102,6 @@ func TestFastReads_MatchClouddriver(t *testing.T) {
 		churn := newChurn(t, f.Env, seed.Rand(t))
 		f.awaitAccounts(t, testenv.WriterUser, f.Clusters[0].Account, f.Clusters[0].StockAccount, restrictedAccount)
 		t.Run("Fiat", func(t *testing.T) {
-			if f.Fiat == nil {
-				t.Skip("needs fiat: a real Fiat and Front50")
-			}
 			if view := f.awaitAccounts(t, testenv.DeveloperUser, "east"); strings.Contains(view, restrictedAccount) {
 				t.Errorf("the developer sees the account %s: %s", restrictedAccount, view)
 			}

@@ -130,7 +130,8 @@ func IsEmpty(part any) bool {
 		if results, ok := v["results"]; ok { // a search response
 			return IsEmpty(results)
 		}
-		return len(v) == 0 || v["status"] != nil && v["message"] != nil
+		isError := v["status"] != nil && v["message"] != nil
+		return len(v) == 0 || isError
 	}
 	return false
 }
