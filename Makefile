@@ -165,7 +165,7 @@ simulate: ## Simulate STEPS= steps of the link protocol and of group rollouts un
 		go test ./bridge/internal/group/pure/rollout -count=1 -v -timeout 0 -run Simulation_KeepsInvariants -steps=$(STEPS)
 
 .PHONY: demo
-demo: bin/prepare ## Run pipelines in Spinnaker, beside a built-in account (KEEP=1 leaves it running, CLOUDDRIVER=RELEASE, CLUSTER=full|docker|kubeconfig)
+demo: bin/prepare ## Run pipelines in Spinnaker, beside a built-in account (KEEP=1 leaves it running, CLOUDDRIVER=RELEASE, CLUSTER=embedded|full|node|docker|kubeconfig)
 	@FAIRLEAD_BUILD=$$($(build_version)); export FAIRLEAD_BUILD; bin/prepare demo && bin/demo
 
 .PHONY: bench

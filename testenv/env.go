@@ -55,9 +55,7 @@ type Env struct {
 	dir            string
 	table          *process.Table
 	diesWithParent bool
-	// canBeKilled is true if the environment is known to have no container, which outlives a killed Docker client.
-	canBeKilled bool
-	mu          sync.Mutex // serializes calls to update
+	mu             sync.Mutex // serializes calls to update
 }
 
 // Clouddriver describes a running Clouddriver. URL is the base of its REST API.

@@ -98,7 +98,7 @@ func (e *Env) Status(ctx context.Context) ([]ComponentStatus, error) {
 	for _, p := range all {
 		status := ComponentStatus{Name: p.Name, PID: p.PID, Log: p.Log}
 		if !p.Alive() {
-			status.Problem = "has ended"
+			status.Problem = "has exited"
 		} else if err := probe(ctx, p.Health); err != nil {
 			status.Problem = "is not ready: " + err.Error()
 		}

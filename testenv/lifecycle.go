@@ -69,7 +69,7 @@ func (e *Env) SetClock(component string, n int, d time.Duration) error {
 		return err
 	}
 	if !p.Alive() {
-		return fmt.Errorf("%s has ended", p.Name)
+		return fmt.Errorf("%s has exited", p.Name)
 	}
 	return wallclock.Shift(p.PID, d)
 }
@@ -80,7 +80,7 @@ func (e *Env) signal(component string, n int, s syscall.Signal) error {
 		return err
 	}
 	if !p.Alive() {
-		return fmt.Errorf("%s has ended", p.Name)
+		return fmt.Errorf("%s has exited", p.Name)
 	}
 	if component == "mysql" {
 		return SignalDatabase(p.PID, s)
@@ -145,7 +145,7 @@ func (e *Env) findProcess(component string, n int) (*process.Process, error) {
 	}
 	switch {
 	case !slices.Contains(Components(), component):
-		return nil, fmt.Errorf("no part %q: choose %s", component, strings.Join(Components(), ", "))
+		return nil, fmt.Errorf("unknown component %q: choose from %s", component, strings.Join(Components(), ", "))
 	case count == 0:
 		return nil, fmt.Errorf("this environment has no %s", component)
 	case n < 0 || n >= count:
@@ -207,19 +207,11 @@ func (e *Env) update(ctx context.Context, change func(*Env)) error {
 }
 
 // Down stops all processes of the environment. Logs and configuration remain in its directory.
-func (e *Env) Down(ctx context.Context) error {
-	if e.canBeKilled {
-		return stopAll(ctx, e.dir, 0) // The data is discarded, and the components would wait for each other.
-	}
-	return Down(ctx, e.dir)
-}
+func (e *Env) Down(ctx context.Context) error { return Down(ctx, e.dir) }
 
 // Down stops all processes that were started in dir, even if the environment never became ready. It affects no other
 // process, and succeeds if nothing is running.
-func Down(ctx context.Context, dir string) error { return stopAll(ctx, dir, shutdownGracePeriod) }
-
-// stopAll is like Down, with a custom grace period.
-func stopAll(ctx context.Context, dir string, grace time.Duration) error {
+func Down(ctx context.Context, dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, processesDir)); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s is not the directory of an environment", dir)
@@ -230,7 +222,11 @@ func stopAll(ctx context.Context, dir string, grace time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if err := table.StopAll(ctx, grace); err != nil {
+	processes, err := table.List()
+	if err != nil {
+		return err
+	}
+	if err := table.StopAll(ctx, gracePeriodFor(processes)); err != nil {
 		return err
 	}
 	cleanupErr := errors.Join(deleteNamespaces(ctx, dir), sandbox.Clean(filepath.Join(dir, nodeName)))
@@ -238,4 +234,15 @@ func stopAll(ctx context.Context, dir string, grace time.Duration) error {
 		return errors.Join(cleanupErr, err)
 	}
 	return cleanupErr
+}
+
+// gracePeriodFor returns how long the processes of an environment may take to exit. It is normally zero, because the
+// data is discarded and components would wait for each other. However, a container only stops if its Docker client is
+// terminated gracefully.
+func gracePeriodFor(processes []*process.Process) time.Duration {
+	isDockerClient := func(p *process.Process) bool { return filepath.Base(p.Args[0]) == "docker" }
+	if slices.ContainsFunc(processes, isDockerClient) {
+		return shutdownGracePeriod
+	}
+	return 0
 }

@@ -109,7 +109,6 @@ func newLauncher(options Options) (*launcher, error) {
 		env: &Env{
 			dir:            options.Dir,
 			diesWithParent: options.DiesWithParent,
-			canBeKilled:    !options.VaultContainer && options.Cluster != DockerCluster,
 			Clusters:       []KubeCluster{},
 			Bridges:        []Bridge{},
 			Agents:         []Agent{},

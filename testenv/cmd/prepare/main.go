@@ -59,11 +59,7 @@ func run(ctx context.Context, names []string) error {
 		return err
 	}
 	if len(names) == 1 && names[0] == "demo" {
-		cluster := os.Getenv("CLUSTER")
-		if err := prepare.ValidateDemoCluster(cluster); err != nil {
-			return err
-		}
-		if err := prepare.Run(ctx, cache, board, prepare.Demo(cluster)); err != nil {
+		if err := prepare.RunDemo(ctx, cache, board, os.Getenv("CLUSTER"), os.Getenv("CLOUDDRIVER")); err != nil {
 			return err
 		}
 		return installPrograms(ctx, cache)

@@ -214,22 +214,31 @@ func restartCommand(dir *string) *cobra.Command {
 		Args:      cobra.RangeArgs(1, 2),
 		ValidArgs: testenv.Components(),
 		RunE: func(command *cobra.Command, arguments []string) error {
-			n := 0
-			if len(arguments) == 2 {
-				var err error
-				if n, err = strconv.Atoi(arguments[1]); err != nil {
-					return fmt.Errorf("invalid index %q: must be 0 or greater", arguments[1])
-				}
+			component, n, err := parseComponent(arguments)
+			if err != nil {
+				return err
 			}
 			env, err := testenv.Open(*dir)
 			if err != nil {
 				return err
 			}
-			return env.Restart(command.Context(), arguments[0], n, kill)
+			return env.Restart(command.Context(), component, n, kill)
 		},
 	}
 	command.Flags().BoolVar(&kill, "kill", false, "stop the component with SIGKILL")
 	return command
+}
+
+// parseComponent accepts "agent", "agent 1", and "agent-1", which is the name that the status shows.
+func parseComponent(arguments []string) (component string, n int, err error) {
+	component, index, hasIndex := strings.Cut(strings.Join(arguments, "-"), "-")
+	if !hasIndex {
+		return component, 0, nil
+	}
+	if n, err = strconv.Atoi(index); err != nil {
+		return "", 0, fmt.Errorf("invalid index %q: must be 0 or greater", index)
+	}
+	return component, n, nil
 }
 
 func networkCommand(dir *string) *cobra.Command {

@@ -162,9 +162,8 @@ func (c *Cache) find(ctx context.Context, release string, matches func(candidate
 	return nil, &MissingError{
 		Part:  "clouddriver",
 		Cause: errors.New(strings.Join(searched, "; ")),
-		Text: strings.TrimSpace("Clouddriver "+release) + " was not found. Set " + homeVariable +
-			" to an unpacked distribution or " + imageVariable + " to an image, or use " +
-			PublishedRelease + ". Searched",
+		Text: strings.TrimSpace("Clouddriver "+release) + " was not found. Use " + PublishedRelease + ", or set " +
+			homeVariable + " to an unpacked distribution or " + imageVariable + " to an image. Searched",
 	}
 }
 

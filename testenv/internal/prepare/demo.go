@@ -1,12 +1,13 @@
 package prepare
 
 import (
+	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/testenv/internal/build"
+	"github.com/fairlead/fairlead/testenv/internal/progress"
 )
 
 // UserPrograms returns the programs that a user runs directly after the demo.
@@ -14,16 +15,25 @@ func UserPrograms() []build.Program {
 	return []build.Program{build.CLI(), build.Testenv(), build.Demo()}
 }
 
-// ValidateDemoCluster returns an error unless cluster is a value of the demo's CLUSTER variable.
-func ValidateDemoCluster(cluster string) error {
-	if cluster == "" || slices.Contains(Kinds(), cluster) {
-		return nil
+// RunDemo prepares the demo for the values of its variables CLUSTER and CLOUDDRIVER. It checks them before it builds
+// anything, and stops at the first part that is unavailable.
+func RunDemo(ctx context.Context, cache *build.Cache, board *progress.Board, cluster, clouddriver string) error {
+	if cluster != "" && !slices.Contains(Kinds(), cluster) {
+		return fmt.Errorf("invalid CLUSTER %q: choose from %s", cluster, strings.Join(Kinds(), ", "))
 	}
-	return fmt.Errorf("invalid CLUSTER %q: choose from %s", cluster, strings.Join(Kinds(), ", "))
+	if clouddriver == build.Host || build.CheckRelease(clouddriver) != nil {
+		return fmt.Errorf("invalid CLOUDDRIVER %q: specify a supported release of Spinnaker, such as %s", clouddriver,
+			build.PublishedRelease)
+	}
+
+	parts := demoParts(cluster, clouddriver)
+	for i := range parts {
+		parts[i].IsRequired = true
+	}
+	return Run(ctx, cache, board, parts)
 }
 
-// Demo returns the parts that the demo needs with the given kind of cluster.
-func Demo(cluster string) []Part {
+func demoParts(cluster, clouddriver string) []Part {
 	programs := append(UserPrograms(), build.Bridge(), build.Agent(), build.Embedded(), build.Kubectl(),
 		build.FakeFront50())
 	if cluster == Full {
@@ -33,7 +43,7 @@ func Demo(cluster string) []Part {
 		toolPart("mariadb", build.MariaDB()),
 		toolPart("redis", build.Redis()),
 		cachedPart("plugin", (*build.Cache).PluginJar),
-		clouddriverPart(os.Getenv("CLOUDDRIVER")),
+		clouddriverPart(clouddriver),
 		servicePart("orca"),
 		{Name: "programs", Programs: programs},
 	}

@@ -22,6 +22,8 @@ type Part struct {
 	Programs []build.Program
 	// Prepare, if set, provides whatever is not in Programs.
 	Prepare func(ctx context.Context, cache *build.Cache) error
+	// IsRequired makes it an error if the part is unavailable on this machine.
+	IsRequired bool
 }
 
 // toolPart returns a part that finds or installs a system tool.
@@ -126,50 +128,50 @@ func Filter(parts []Part, names []string) ([]Part, error) {
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return nil, fmt.Errorf("no part %q: choose of %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("unknown part %q: choose from %s", name, strings.Join(known, ", "))
 		}
 	}
 	return slices.DeleteFunc(parts, func(p Part) bool { return !slices.Contains(names, p.Name) }), nil
 }
 
-// Run prepares all parts concurrently. It reports and skips the parts that are unavailable on this machine. Tests that
-// need those parts are skipped too.
+// Run prepares all parts concurrently. It reports and skips the optional parts that are unavailable on this machine.
+// Tests that need those parts are skipped too.
 func Run(ctx context.Context, cache *build.Cache, board *progress.Board, parts []Part) error {
 	group, ctx := errgroup.WithContext(ctx)
 	var programs []build.Program
 	for _, p := range parts {
 		programs = append(programs, p.Programs...)
 		if p.Prepare != nil {
-			group.Go(func() error { return runPart(ctx, cache, board, p.Name, p.Prepare) })
+			group.Go(func() error { return runPart(ctx, cache, board, p) })
 		}
 	}
 	group.Go(func() error {
-		return runPart(ctx, cache, board, "programs", func(ctx context.Context, cache *build.Cache) error {
+		compile := func(ctx context.Context, cache *build.Cache) error {
 			_, err := cache.Programs(ctx, programs...)
 			return err
-		})
+		}
+		return runPart(ctx, cache, board, Part{Name: "programs", Prepare: compile})
 	})
 	return group.Wait()
 }
 
 // runPart prepares one part and reports the result.
-func runPart(ctx context.Context, cache *build.Cache, board *progress.Board, name string,
-	work func(context.Context, *build.Cache) error) error {
+func runPart(ctx context.Context, cache *build.Cache, board *progress.Board, part Part) error {
 	started := time.Now()
 	partCache := *cache
-	partCache.OnProgress = func(text string) { board.Update(name, "%s", text) }
-	err := work(ctx, &partCache)
-	var missing *build.MissingError
+	partCache.OnProgress = func(text string) { board.Update(part.Name, "%s", text) }
+	err := part.Prepare(ctx, &partCache)
+	_, isMissing := errors.AsType[*build.MissingError](err)
 	switch {
-	case errors.As(err, &missing):
-		board.Finish(name, "skipped: %v", err)
+	case isMissing && !part.IsRequired:
+		board.Finish(part.Name, "skipped: %v", err)
 	case err != nil:
-		board.Drop(name)
-		return fmt.Errorf("%s: %w", name, err)
+		board.Drop(part.Name)
+		return fmt.Errorf("%s: %w", part.Name, err)
 	case time.Since(started) > time.Second:
-		board.Finish(name, "ready")
+		board.Finish(part.Name, "prepared")
 	default:
-		board.Drop(name)
+		board.Drop(part.Name)
 	}
 	return nil
 }
