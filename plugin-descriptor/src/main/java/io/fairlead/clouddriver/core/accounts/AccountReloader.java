@@ -142,8 +142,10 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
     boolean loaded = false;
     Map<String, Credentials> before = new HashMap<>();
     synced.keySet().forEach(name -> before.put(name, loader.getCredentialsRepository().getOne(name)));
+    Map<String, CredentialsDefinition> beforeLoad = new HashMap<>();
     if (changed) {
       try {
+        source.getCredentialsDefinitions().forEach(account -> beforeLoad.put(account.getName(), account));
         loader.load();
         loaded = true;
         log.info("Fairlead: Clouddriver loaded {} accounts", loader.getCredentialsRepository().getAll().size());
@@ -161,7 +163,10 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       // the old credentials.
       boolean stale = !unchanged && before.get(name) != null
           && before.get(name) == loader.getCredentialsRepository().getOne(name);
-      if (!unchanged && loaded && present && !stale) {
+      // The loader may have saved the previous definition of an agent account that changed while it ran.
+      boolean changedDuringLoad = accounts.contains(name) && !account.equals(beforeLoad.get(name));
+      boolean savedByLoader = loaded && present && !stale && !changedDuringLoad;
+      if (!unchanged && savedByLoader) {
         rejected.remove(name);
         unchanged = true;
       }

@@ -163,6 +163,28 @@ class AccountReloaderTest {
     assertEquals(Set.of(), failingOnce);
   }
 
+  @Test
+  void savesChangeThatArrivedDuringLoad() throws InterruptedException {
+    BasicCredentialsLoader<CredentialsDefinition, Credentials> overtaken =
+        new BasicCredentialsLoader<>(source, parser, repository) {
+      @Override
+      public void load() {
+        if (repository.has("a")) {
+          return; // Like a loader that only logs its failure.
+        }
+        super.load();
+        long version = accounts.awaitNewerVersion(-1, Duration.ZERO);
+        bridge.accountLists.add(FakeBridge.list(true, "a").replace("agent://a", "agent://another"));
+        accounts.awaitNewerVersion(version, Duration.ofSeconds(15));
+      }
+    };
+    reloader = new AccountReloader(accounts, source, () -> overtaken, () -> parser, this::loadNamespaces, p -> {},
+        account -> "bad kind", () -> {}, () -> {});
+    bridge.accountLists.add(FakeBridge.list(true, "a"));
+    reloader.afterSingletonsInstantiated();
+    eventually(() -> updated.contains("a"));
+  }
+
   /** The bridge's list changes after Clouddriver's poller has read the old accounts. */
   @Test
   void slowLoadDoesNotOverwriteNewerLoad() throws Exception {
