@@ -42,6 +42,9 @@ func runsAllTests(plan Plan, pkg string) bool {
 	if hasStep(plan, pkg, "", "") || isSplitBy(fleetTestPattern) || isSplitBy(spinnakerTestPattern) {
 		return true
 	}
+	if isSuite(pkg) && hasStep(plan, pkg, "", ownClouddriverTestPattern) {
+		return true // The pattern matches no test of a suite.
+	}
 	return hasStep(plan, pkg, quickstartTestPattern, "") && hasStep(plan, pkg, halyardTestPattern, "") &&
 		hasStep(plan, pkg, operatorTestPattern, "") && hasStep(plan, pkg, guideTestPattern, "") &&
 		hasStep(plan, pkg, "", separateInstallTestsPattern)
