@@ -59,7 +59,7 @@ func run(ctx context.Context, names []string) error {
 		return err
 	}
 	if len(names) == 1 && names[0] == "demo" {
-		if err := prepare.RunDemo(ctx, cache, board, os.Getenv("CLUSTER"), os.Getenv("CLOUDDRIVER")); err != nil {
+		if err := prepare.RunForDemo(ctx, cache, board, os.Getenv("CLUSTER"), os.Getenv("CLOUDDRIVER")); err != nil {
 			return err
 		}
 		return installPrograms(ctx, cache)

@@ -15,9 +15,9 @@ func UserPrograms() []build.Program {
 	return []build.Program{build.CLI(), build.Testenv(), build.Demo()}
 }
 
-// RunDemo prepares the demo for the values of its variables CLUSTER and CLOUDDRIVER. It checks them before it builds
-// anything, and stops at the first part that is unavailable.
-func RunDemo(ctx context.Context, cache *build.Cache, board *progress.Board, cluster, clouddriver string) error {
+// RunForDemo prepares the demo for the values of its variables CLUSTER and CLOUDDRIVER. It checks them before it
+// builds anything, and stops at the first part that is unavailable.
+func RunForDemo(ctx context.Context, cache *build.Cache, board *progress.Board, cluster, clouddriver string) error {
 	if cluster != "" && !slices.Contains(Kinds(), cluster) {
 		return fmt.Errorf("invalid CLUSTER %q: choose from %s", cluster, strings.Join(Kinds(), ", "))
 	}

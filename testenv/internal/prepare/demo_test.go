@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/progress"
 )
 
-func TestRunDemo_RejectsInvalidVariablesBeforeItBuilds(t *testing.T) {
+func TestRunForDemo_RejectsInvalidVariablesBeforeItBuilds(t *testing.T) {
 	board := progress.New(io.Discard)
 	defer board.Close()
 	for _, test := range []struct{ cluster, clouddriver, want string }{
@@ -18,7 +18,7 @@ func TestRunDemo_RejectsInvalidVariablesBeforeItBuilds(t *testing.T) {
 		{"", "1.20", `invalid CLOUDDRIVER "1.20"`},
 	} {
 		// Without a cache, any attempt to build would panic.
-		err := RunDemo(t.Context(), nil, board, test.cluster, test.clouddriver)
+		err := RunForDemo(t.Context(), nil, board, test.cluster, test.clouddriver)
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v, want %s", err, test.want)
 		}
