@@ -104,7 +104,6 @@ func (d *demo) printNextSteps() {
 	d.printStep("", fmt.Sprintf("  fairlead kubectl %s -- get deployment,pod -n %s", d.env.Clusters[0].Account, namespace))
 	d.printStep("", "  fairlead group show "+scenario.FleetGroup)
 	d.printStep("", "  fairlead console")
-	d.printStep("", "  curl "+d.env.Orca.URL+"/applications/"+scenario.FleetApp+"/pipelines")
 	d.printStep("", "  bin/testenv status --dir "+d.env.Dir())
 	d.printStep("", "  bin/testenv down --dir "+d.env.Dir())
 }
