@@ -20,7 +20,7 @@ func parse(t *testing.T, text string) *linkv1.Account {
 
 func TestChanges_CoversEveryDeclaredField(t *testing.T) {
 	notSettings := []string{"name", "cluster", "formerCluster", "dynamic", "labels", "zone",
-		"clusterUnverified", "approvedCluster", "movedFrom", "unsetSettings", "inherited"}
+		"clusterUnverified", "approvedCluster", "movedFrom", "unsetSettings", "inherited", "clusterMark", "copyMarks"}
 	changed := parse(t, `{"environment": "e", "accountType": "t", "namespaces": ["a"], "omitNamespaces": ["a"],
 "kinds": ["pod"], "omitKinds": ["pod"], "customResources": [{"kubernetesKind": "A.b"}], "onlySpinnakerManaged": true,
 "metrics": true, "debug": true, "namingStrategy": "n", "permissions": {"READ": {"roles": ["a"]}},

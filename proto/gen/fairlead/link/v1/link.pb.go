@@ -91,7 +91,7 @@ func (x Problem_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Type.Descriptor instead.
 func (Problem_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type DryRunResult_State int32
@@ -153,7 +153,7 @@ func (x DryRunResult_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DryRunResult_State.Descriptor instead.
 func (DryRunResult_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43, 0}
 }
 
 type Close_Code int32
@@ -220,7 +220,7 @@ func (x Close_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Close_Code.Descriptor instead.
 func (Close_Code) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46, 0}
 }
 
 type Outcome_State int32
@@ -283,7 +283,7 @@ func (x Outcome_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_State.Descriptor instead.
 func (Outcome_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70, 0}
 }
 
 type Cause_Type int32
@@ -373,7 +373,7 @@ func (x Cause_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Cause_Type.Descriptor instead.
 func (Cause_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71, 0}
 }
 
 type Failure_Cause int32
@@ -432,7 +432,7 @@ func (x Failure_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Cause.Descriptor instead.
 func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73, 0}
 }
 
 // SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
@@ -699,6 +699,7 @@ type SessionDown struct {
 	//	*SessionDown_Relist
 	//	*SessionDown_ServedElsewhere
 	//	*SessionDown_HandoverCheck
+	//	*SessionDown_ReplicaCheck
 	Frame isSessionDown_Frame `protobuf_oneof:"frame"`
 	// An opaque value that the agent returns in its next Hello, so that a bridge can detect a restored database. If it is
 	// empty, the agent keeps the previous value.
@@ -870,6 +871,15 @@ func (x *SessionDown) GetHandoverCheck() *HandoverCheck {
 	return nil
 }
 
+func (x *SessionDown) GetReplicaCheck() *ReplicaCheck {
+	if x != nil {
+		if x, ok := x.Frame.(*SessionDown_ReplicaCheck); ok {
+			return x.ReplicaCheck
+		}
+	}
+	return nil
+}
+
 func (x *SessionDown) GetDatabaseMark() []byte {
 	if x != nil {
 		return x.DatabaseMark
@@ -937,6 +947,10 @@ type SessionDown_HandoverCheck struct {
 	HandoverCheck *HandoverCheck `protobuf:"bytes,15,opt,name=handover_check,json=handoverCheck,proto3,oneof"`
 }
 
+type SessionDown_ReplicaCheck struct {
+	ReplicaCheck *ReplicaCheck `protobuf:"bytes,16,opt,name=replica_check,json=replicaCheck,proto3,oneof"`
+}
+
 func (*SessionDown_Welcome) isSessionDown_Frame() {}
 
 func (*SessionDown_Verdict) isSessionDown_Frame() {}
@@ -964,6 +978,8 @@ func (*SessionDown_Relist) isSessionDown_Frame() {}
 func (*SessionDown_ServedElsewhere) isSessionDown_Frame() {}
 
 func (*SessionDown_HandoverCheck) isSessionDown_Frame() {}
+
+func (*SessionDown_ReplicaCheck) isSessionDown_Frame() {}
 
 // Challenge authenticates the bridge to the agent, and asks the agent to prove possession of its certificate. It is
 // used when a proxy terminates TLS.
@@ -1225,7 +1241,11 @@ type Agent struct {
 	Capability uint32 `protobuf:"varint,6,opt,name=capability,proto3" json:"capability,omitempty"`
 	// The pins of the CAs that the agent would accept from a bridge on its next connection. Empty if the agent does not
 	// report them. The single value "*" means that the agent does not verify bridges.
-	TrustedPins   []string `protobuf:"bytes,7,rep,name=trusted_pins,json=trustedPins,proto3" json:"trusted_pins,omitempty"`
+	TrustedPins []string `protobuf:"bytes,7,rep,name=trusted_pins,json=trustedPins,proto3" json:"trusted_pins,omitempty"`
+	// A hash of the agent's stored key, and the Account.cluster_mark that is stored with the key. They are set only if
+	// the process has added its instance ID to that store, where a ReplicaCheck looks for it.
+	KeyId         string `protobuf:"bytes,8,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	ClusterMark   string `protobuf:"bytes,9,opt,name=cluster_mark,json=clusterMark,proto3" json:"cluster_mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1309,6 +1329,68 @@ func (x *Agent) GetTrustedPins() []string {
 	return nil
 }
 
+func (x *Agent) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *Agent) GetClusterMark() string {
+	if x != nil {
+		return x.ClusterMark
+	}
+	return ""
+}
+
+// ReplicaCheck names processes that have the agent's key_id, serve one of its accounts, and connected after it. A
+// process that is missing from the agent's store runs in a copy of the cluster. The agent responds by declaring the
+// mark of that process in Account.copy_marks.
+type ReplicaCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Maps each Agent.instance to its Agent.cluster_mark.
+	ClusterMarks  map[string]string `protobuf:"bytes,1,rep,name=cluster_marks,json=clusterMarks,proto3" json:"cluster_marks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaCheck) Reset() {
+	*x = ReplicaCheck{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaCheck) ProtoMessage() {}
+
+func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
+func (*ReplicaCheck) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ReplicaCheck) GetClusterMarks() map[string]string {
+	if x != nil {
+		return x.ClusterMarks
+	}
+	return nil
+}
+
 // Resume identifies an account that a process was attached to before it lost its session.
 type Resume struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1322,7 +1404,7 @@ type Resume struct {
 
 func (x *Resume) Reset() {
 	*x = Resume{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[6]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1416,7 @@ func (x *Resume) String() string {
 func (*Resume) ProtoMessage() {}
 
 func (x *Resume) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[6]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1429,7 @@ func (x *Resume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resume.ProtoReflect.Descriptor instead.
 func (*Resume) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Resume) GetAccount() string {
@@ -1424,14 +1506,19 @@ type Account struct {
 	UnsetSettings []string `protobuf:"bytes,27,rep,name=unset_settings,json=unsetSettings,proto3" json:"unset_settings,omitempty"`
 	// The settings that the built-in account had when it moved to the agent. The fields above already include them.
 	// The agent repeats the last AccountVerdict.inherited here, for a bridge that has not stored it.
-	Inherited     *Account `protobuf:"bytes,28,opt,name=inherited,proto3" json:"inherited,omitempty"`
+	Inherited *Account `protobuf:"bytes,28,opt,name=inherited,proto3" json:"inherited,omitempty"`
+	// A random value that is stored with the agent's key, and so is part of a backup. The agent replaces it when it finds
+	// a copy with the same value. Empty if the agent stores no key, or stores it in another cluster than the account's.
+	ClusterMark string `protobuf:"bytes,29,opt,name=cluster_mark,json=clusterMark,proto3" json:"cluster_mark,omitempty"`
+	// The marks of the known copies of the cluster. A declaration with one of them is for a different cluster.
+	CopyMarks     []string `protobuf:"bytes,30,rep,name=copy_marks,json=copyMarks,proto3" json:"copy_marks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[7]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1530,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[7]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1543,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Account) GetName() string {
@@ -1655,6 +1742,20 @@ func (x *Account) GetInherited() *Account {
 	return nil
 }
 
+func (x *Account) GetClusterMark() string {
+	if x != nil {
+		return x.ClusterMark
+	}
+	return ""
+}
+
+func (x *Account) GetCopyMarks() []string {
+	if x != nil {
+		return x.CopyMarks
+	}
+	return nil
+}
+
 // RawResources mirrors rawResourcesEndpointConfig in KubernetesAccountProperties.ManagedAccount. The expressions are
 // Java regular expressions. At most one list is set.
 type RawResources struct {
@@ -1667,7 +1768,7 @@ type RawResources struct {
 
 func (x *RawResources) Reset() {
 	*x = RawResources{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[8]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1679,7 +1780,7 @@ func (x *RawResources) String() string {
 func (*RawResources) ProtoMessage() {}
 
 func (x *RawResources) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[8]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1692,7 +1793,7 @@ func (x *RawResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawResources.ProtoReflect.Descriptor instead.
 func (*RawResources) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RawResources) GetKindExpressions() []string {
@@ -1718,7 +1819,7 @@ type Roles struct {
 
 func (x *Roles) Reset() {
 	*x = Roles{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[9]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1831,7 @@ func (x *Roles) String() string {
 func (*Roles) ProtoMessage() {}
 
 func (x *Roles) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[9]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1844,7 @@ func (x *Roles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Roles.ProtoReflect.Descriptor instead.
 func (*Roles) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Roles) GetRoles() []string {
@@ -1768,7 +1869,7 @@ type CustomResource struct {
 
 func (x *CustomResource) Reset() {
 	*x = CustomResource{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[10]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1780,7 +1881,7 @@ func (x *CustomResource) String() string {
 func (*CustomResource) ProtoMessage() {}
 
 func (x *CustomResource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[10]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1793,7 +1894,7 @@ func (x *CustomResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CustomResource.ProtoReflect.Descriptor instead.
 func (*CustomResource) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CustomResource) GetKubernetesKind() string {
@@ -1841,7 +1942,7 @@ type CachingPolicy struct {
 
 func (x *CachingPolicy) Reset() {
 	*x = CachingPolicy{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[11]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1853,7 +1954,7 @@ func (x *CachingPolicy) String() string {
 func (*CachingPolicy) ProtoMessage() {}
 
 func (x *CachingPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[11]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1866,7 +1967,7 @@ func (x *CachingPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachingPolicy.ProtoReflect.Descriptor instead.
 func (*CachingPolicy) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CachingPolicy) GetKubernetesKind() string {
@@ -1896,7 +1997,7 @@ type Accounts struct {
 
 func (x *Accounts) Reset() {
 	*x = Accounts{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[12]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +2009,7 @@ func (x *Accounts) String() string {
 func (*Accounts) ProtoMessage() {}
 
 func (x *Accounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[12]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2022,7 @@ func (x *Accounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accounts.ProtoReflect.Descriptor instead.
 func (*Accounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Accounts) GetAccounts() []*Account {
@@ -1972,7 +2073,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[13]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2085,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[13]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2098,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Facts) GetAccount() string {
@@ -2109,7 +2210,7 @@ type AccessReport struct {
 
 func (x *AccessReport) Reset() {
 	*x = AccessReport{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2121,7 +2222,7 @@ func (x *AccessReport) String() string {
 func (*AccessReport) ProtoMessage() {}
 
 func (x *AccessReport) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2134,7 +2235,7 @@ func (x *AccessReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessReport.ProtoReflect.Descriptor instead.
 func (*AccessReport) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AccessReport) GetPending() bool {
@@ -2214,7 +2315,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2226,7 +2327,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2239,7 +2340,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AccessScope) GetNamespaces() []string {
@@ -2273,7 +2374,7 @@ type ShortSessions struct {
 
 func (x *ShortSessions) Reset() {
 	*x = ShortSessions{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2386,7 @@ func (x *ShortSessions) String() string {
 func (*ShortSessions) ProtoMessage() {}
 
 func (x *ShortSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2399,7 @@ func (x *ShortSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortSessions.ProtoReflect.Descriptor instead.
 func (*ShortSessions) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ShortSessions) GetCount() uint32 {
@@ -2345,7 +2446,7 @@ type BlockedChange struct {
 
 func (x *BlockedChange) Reset() {
 	*x = BlockedChange{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2458,7 @@ func (x *BlockedChange) String() string {
 func (*BlockedChange) ProtoMessage() {}
 
 func (x *BlockedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2471,7 @@ func (x *BlockedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockedChange.ProtoReflect.Descriptor instead.
 func (*BlockedChange) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BlockedChange) GetReasonCode() string {
@@ -2429,7 +2530,7 @@ type ListFailure struct {
 
 func (x *ListFailure) Reset() {
 	*x = ListFailure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2542,7 @@ func (x *ListFailure) String() string {
 func (*ListFailure) ProtoMessage() {}
 
 func (x *ListFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2555,7 @@ func (x *ListFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFailure.ProtoReflect.Descriptor instead.
 func (*ListFailure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListFailure) GetType() string {
@@ -2511,7 +2612,7 @@ type CacheProblem struct {
 
 func (x *CacheProblem) Reset() {
 	*x = CacheProblem{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2624,7 @@ func (x *CacheProblem) String() string {
 func (*CacheProblem) ProtoMessage() {}
 
 func (x *CacheProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2637,7 @@ func (x *CacheProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProblem.ProtoReflect.Descriptor instead.
 func (*CacheProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CacheProblem) GetReasonCode() string {
@@ -2568,7 +2669,7 @@ type Compared struct {
 
 func (x *Compared) Reset() {
 	*x = Compared{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2681,7 @@ func (x *Compared) String() string {
 func (*Compared) ProtoMessage() {}
 
 func (x *Compared) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2694,7 @@ func (x *Compared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Compared.ProtoReflect.Descriptor instead.
 func (*Compared) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Compared) GetAccount() string {
@@ -2637,7 +2738,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2750,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2763,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Heartbeat) GetNumber() uint64 {
@@ -2691,7 +2792,7 @@ type Metrics struct {
 
 func (x *Metrics) Reset() {
 	*x = Metrics{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2703,7 +2804,7 @@ func (x *Metrics) String() string {
 func (*Metrics) ProtoMessage() {}
 
 func (x *Metrics) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2716,7 +2817,7 @@ func (x *Metrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metrics.ProtoReflect.Descriptor instead.
 func (*Metrics) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Metrics) GetText() []byte {
@@ -2736,7 +2837,7 @@ type ProblemReport struct {
 
 func (x *ProblemReport) Reset() {
 	*x = ProblemReport{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +2849,7 @@ func (x *ProblemReport) String() string {
 func (*ProblemReport) ProtoMessage() {}
 
 func (x *ProblemReport) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +2862,7 @@ func (x *ProblemReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemReport.ProtoReflect.Descriptor instead.
 func (*ProblemReport) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ProblemReport) GetProblems() []*Problem {
@@ -2786,7 +2887,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2798,7 +2899,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2811,7 +2912,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Problem) GetType() Problem_Type {
@@ -2854,7 +2955,7 @@ type ServedElsewhere struct {
 
 func (x *ServedElsewhere) Reset() {
 	*x = ServedElsewhere{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +2967,7 @@ func (x *ServedElsewhere) String() string {
 func (*ServedElsewhere) ProtoMessage() {}
 
 func (x *ServedElsewhere) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +2980,7 @@ func (x *ServedElsewhere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedElsewhere.ProtoReflect.Descriptor instead.
 func (*ServedElsewhere) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServedElsewhere) GetAccounts() map[string]bool {
@@ -2900,7 +3001,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +3013,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +3026,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Goodbye) GetReason() string {
@@ -2976,7 +3077,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2988,7 +3089,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3001,7 +3102,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Welcome) GetCapability() uint32 {
@@ -3141,7 +3242,7 @@ type AccountVerdict struct {
 
 func (x *AccountVerdict) Reset() {
 	*x = AccountVerdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3153,7 +3254,7 @@ func (x *AccountVerdict) String() string {
 func (*AccountVerdict) ProtoMessage() {}
 
 func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3166,7 +3267,7 @@ func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountVerdict.ProtoReflect.Descriptor instead.
 func (*AccountVerdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AccountVerdict) GetAccount() string {
@@ -3251,7 +3352,7 @@ type AccountSettings struct {
 
 func (x *AccountSettings) Reset() {
 	*x = AccountSettings{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3263,7 +3364,7 @@ func (x *AccountSettings) String() string {
 func (*AccountSettings) ProtoMessage() {}
 
 func (x *AccountSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3276,7 +3377,7 @@ func (x *AccountSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSettings.ProtoReflect.Descriptor instead.
 func (*AccountSettings) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AccountSettings) GetLogLevel() string {
@@ -3356,7 +3457,7 @@ type CachePolicy struct {
 
 func (x *CachePolicy) Reset() {
 	*x = CachePolicy{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3368,7 +3469,7 @@ func (x *CachePolicy) String() string {
 func (*CachePolicy) ProtoMessage() {}
 
 func (x *CachePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3381,7 +3482,7 @@ func (x *CachePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachePolicy.ProtoReflect.Descriptor instead.
 func (*CachePolicy) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CachePolicy) GetKinds() []string {
@@ -3448,7 +3549,7 @@ type Assign struct {
 
 func (x *Assign) Reset() {
 	*x = Assign{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3561,7 @@ func (x *Assign) String() string {
 func (*Assign) ProtoMessage() {}
 
 func (x *Assign) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3574,7 @@ func (x *Assign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assign.ProtoReflect.Descriptor instead.
 func (*Assign) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Assign) GetAccount() string {
@@ -3534,7 +3635,7 @@ type Assigned struct {
 
 func (x *Assigned) Reset() {
 	*x = Assigned{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3546,7 +3647,7 @@ func (x *Assigned) String() string {
 func (*Assigned) ProtoMessage() {}
 
 func (x *Assigned) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3559,7 +3660,7 @@ func (x *Assigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
 func (*Assigned) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Assigned) GetAccount() string {
@@ -3601,7 +3702,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3613,7 +3714,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3626,7 +3727,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Withdraw) GetAccount() string {
@@ -3651,7 +3752,7 @@ type Attached struct {
 
 func (x *Attached) Reset() {
 	*x = Attached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3663,7 +3764,7 @@ func (x *Attached) String() string {
 func (*Attached) ProtoMessage() {}
 
 func (x *Attached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3676,7 +3777,7 @@ func (x *Attached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attached.ProtoReflect.Descriptor instead.
 func (*Attached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Attached) GetAccount() string {
@@ -3714,7 +3815,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3726,7 +3827,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3739,7 +3840,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Survey) GetAccount() string {
@@ -3780,7 +3881,7 @@ type Relist struct {
 
 func (x *Relist) Reset() {
 	*x = Relist{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3893,7 @@ func (x *Relist) String() string {
 func (*Relist) ProtoMessage() {}
 
 func (x *Relist) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3906,7 @@ func (x *Relist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relist.ProtoReflect.Descriptor instead.
 func (*Relist) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Relist) GetAccount() string {
@@ -3853,7 +3954,7 @@ type Relisted struct {
 
 func (x *Relisted) Reset() {
 	*x = Relisted{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3865,7 +3966,7 @@ func (x *Relisted) String() string {
 func (*Relisted) ProtoMessage() {}
 
 func (x *Relisted) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3878,7 +3979,7 @@ func (x *Relisted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relisted.ProtoReflect.Descriptor instead.
 func (*Relisted) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Relisted) GetAccount() string {
@@ -3938,7 +4039,7 @@ type HandoverCheck struct {
 
 func (x *HandoverCheck) Reset() {
 	*x = HandoverCheck{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3950,7 +4051,7 @@ func (x *HandoverCheck) String() string {
 func (*HandoverCheck) ProtoMessage() {}
 
 func (x *HandoverCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3963,7 +4064,7 @@ func (x *HandoverCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverCheck.ProtoReflect.Descriptor instead.
 func (*HandoverCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HandoverCheck) GetAccount() string {
@@ -4033,7 +4134,7 @@ type HandoverCheckResult struct {
 
 func (x *HandoverCheckResult) Reset() {
 	*x = HandoverCheckResult{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4045,7 +4146,7 @@ func (x *HandoverCheckResult) String() string {
 func (*HandoverCheckResult) ProtoMessage() {}
 
 func (x *HandoverCheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4058,7 +4159,7 @@ func (x *HandoverCheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverCheckResult.ProtoReflect.Descriptor instead.
 func (*HandoverCheckResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *HandoverCheckResult) GetId() uint64 {
@@ -4112,7 +4213,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4124,7 +4225,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4137,7 +4238,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Access) GetVerb() string {
@@ -4185,7 +4286,7 @@ type DeployedResource struct {
 
 func (x *DeployedResource) Reset() {
 	*x = DeployedResource{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4197,7 +4298,7 @@ func (x *DeployedResource) String() string {
 func (*DeployedResource) ProtoMessage() {}
 
 func (x *DeployedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4210,7 +4311,7 @@ func (x *DeployedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployedResource.ProtoReflect.Descriptor instead.
 func (*DeployedResource) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DeployedResource) GetGroup() string {
@@ -4280,7 +4381,7 @@ type DryRunResult struct {
 
 func (x *DryRunResult) Reset() {
 	*x = DryRunResult{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4292,7 +4393,7 @@ func (x *DryRunResult) String() string {
 func (*DryRunResult) ProtoMessage() {}
 
 func (x *DryRunResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4305,7 +4406,7 @@ func (x *DryRunResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DryRunResult.ProtoReflect.Descriptor instead.
 func (*DryRunResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DryRunResult) GetState() DryRunResult_State {
@@ -4355,7 +4456,7 @@ type Detached struct {
 
 func (x *Detached) Reset() {
 	*x = Detached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4468,7 @@ func (x *Detached) String() string {
 func (*Detached) ProtoMessage() {}
 
 func (x *Detached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4481,7 @@ func (x *Detached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detached.ProtoReflect.Descriptor instead.
 func (*Detached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Detached) GetAccount() string {
@@ -4417,7 +4518,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4429,7 +4530,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4442,7 +4543,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Drain) GetGraceMs() uint32 {
@@ -4478,7 +4579,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4490,7 +4591,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4503,7 +4604,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Close) GetCode() Close_Code {
@@ -4546,7 +4647,7 @@ type InventoryUp struct {
 
 func (x *InventoryUp) Reset() {
 	*x = InventoryUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4558,7 +4659,7 @@ func (x *InventoryUp) String() string {
 func (*InventoryUp) ProtoMessage() {}
 
 func (x *InventoryUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4571,7 +4672,7 @@ func (x *InventoryUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryUp.ProtoReflect.Descriptor instead.
 func (*InventoryUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *InventoryUp) GetAccount() string {
@@ -4661,7 +4762,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4673,7 +4774,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4686,7 +4787,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Batch) GetChanges() []*Change {
@@ -4712,7 +4813,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4724,7 +4825,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4737,7 +4838,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -4826,7 +4927,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4838,7 +4939,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4851,7 +4952,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Key) GetType() string {
@@ -4886,7 +4987,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4898,7 +4999,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4911,7 +5012,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Row) GetKey() *Key {
@@ -4939,7 +5040,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4951,7 +5052,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4964,7 +5065,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Link) GetFrom() *Key {
@@ -4992,7 +5093,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5004,7 +5105,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5017,7 +5118,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Group) GetType() string {
@@ -5047,7 +5148,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5059,7 +5160,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5072,7 +5173,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Digest) GetGroup() *Group {
@@ -5110,7 +5211,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5223,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5236,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Page) GetGroup() *Group {
@@ -5179,7 +5280,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5191,7 +5292,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5204,7 +5305,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Entry) GetKey() string {
@@ -5239,7 +5340,7 @@ type InventoryDown struct {
 
 func (x *InventoryDown) Reset() {
 	*x = InventoryDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5251,7 +5352,7 @@ func (x *InventoryDown) String() string {
 func (*InventoryDown) ProtoMessage() {}
 
 func (x *InventoryDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5264,7 +5365,7 @@ func (x *InventoryDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryDown.ProtoReflect.Descriptor instead.
 func (*InventoryDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *InventoryDown) GetFrame() isInventoryDown_Frame {
@@ -5380,7 +5481,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5493,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5506,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Ack) GetAccount() string {
@@ -5439,7 +5540,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5451,7 +5552,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5464,7 +5565,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Credit) GetBytes() uint64 {
@@ -5494,7 +5595,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5506,7 +5607,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5519,7 +5620,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Verdict) GetAccount() string {
@@ -5584,7 +5685,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5697,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5710,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Audit) GetAccount() string {
@@ -5646,7 +5747,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5759,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5772,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Want) GetAccount() string {
@@ -5716,7 +5817,7 @@ type Rejected struct {
 
 func (x *Rejected) Reset() {
 	*x = Rejected{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5728,7 +5829,7 @@ func (x *Rejected) String() string {
 func (*Rejected) ProtoMessage() {}
 
 func (x *Rejected) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5741,7 +5842,7 @@ func (x *Rejected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejected.ProtoReflect.Descriptor instead.
 func (*Rejected) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Rejected) GetAccount() string {
@@ -5799,7 +5900,7 @@ type OperationDown struct {
 
 func (x *OperationDown) Reset() {
 	*x = OperationDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5811,7 +5912,7 @@ func (x *OperationDown) String() string {
 func (*OperationDown) ProtoMessage() {}
 
 func (x *OperationDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5824,7 +5925,7 @@ func (x *OperationDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDown.ProtoReflect.Descriptor instead.
 func (*OperationDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OperationDown) GetId() string {
@@ -5934,7 +6035,7 @@ type Start struct {
 
 func (x *Start) Reset() {
 	*x = Start{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5946,7 +6047,7 @@ func (x *Start) String() string {
 func (*Start) ProtoMessage() {}
 
 func (x *Start) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5959,7 +6060,7 @@ func (x *Start) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Start.ProtoReflect.Descriptor instead.
 func (*Start) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Start) GetAccount() string {
@@ -6013,7 +6114,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6025,7 +6126,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6038,7 +6139,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Cancel) GetReason() string {
@@ -6056,7 +6157,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6169,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6182,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
 }
 
 // OperationUp is a frame from the agent about one operation.
@@ -6099,7 +6200,7 @@ type OperationUp struct {
 
 func (x *OperationUp) Reset() {
 	*x = OperationUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6111,7 +6212,7 @@ func (x *OperationUp) String() string {
 func (*OperationUp) ProtoMessage() {}
 
 func (x *OperationUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6124,7 +6225,7 @@ func (x *OperationUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUp.ProtoReflect.Descriptor instead.
 func (*OperationUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *OperationUp) GetId() string {
@@ -6186,7 +6287,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6198,7 +6299,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6211,7 +6312,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Output) GetOffset() uint64 {
@@ -6267,7 +6368,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6380,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6292,7 +6393,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Outcome) GetState() Outcome_State {
@@ -6417,7 +6518,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6429,7 +6530,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6442,7 +6543,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Cause) GetType() Cause_Type {
@@ -6530,7 +6631,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6542,7 +6643,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6555,7 +6656,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Effect) GetResource() string {
@@ -6608,7 +6709,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6620,7 +6721,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6633,7 +6734,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Failure) GetCause() Failure_Cause {
@@ -6716,7 +6817,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6728,7 +6829,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6741,7 +6842,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Operation) GetOperation() isOperation_Operation {
@@ -7013,7 +7114,7 @@ type Rehearsal struct {
 
 func (x *Rehearsal) Reset() {
 	*x = Rehearsal{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7025,7 +7126,7 @@ func (x *Rehearsal) String() string {
 func (*Rehearsal) ProtoMessage() {}
 
 func (x *Rehearsal) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7038,7 +7139,7 @@ func (x *Rehearsal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
 func (*Rehearsal) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Rehearsal) GetOperation() *Operation {
@@ -7061,7 +7162,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7073,7 +7174,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7086,7 +7187,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Caller) GetUser() string {
@@ -7130,7 +7231,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7243,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7256,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Get) GetKind() string {
@@ -7245,7 +7346,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7257,7 +7358,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7270,7 +7371,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *List) GetKinds() []string {
@@ -7348,7 +7449,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7360,7 +7461,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7373,7 +7474,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Apply) GetManifests() []byte {
@@ -7439,7 +7540,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7451,7 +7552,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7464,7 +7565,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Create) GetManifests() []byte {
@@ -7515,7 +7616,7 @@ type Replace struct {
 
 func (x *Replace) Reset() {
 	*x = Replace{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7527,7 +7628,7 @@ func (x *Replace) String() string {
 func (*Replace) ProtoMessage() {}
 
 func (x *Replace) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7540,7 +7641,7 @@ func (x *Replace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replace.ProtoReflect.Descriptor instead.
 func (*Replace) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Replace) GetManifests() []byte {
@@ -7596,7 +7697,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7608,7 +7709,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7621,7 +7722,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Delete) GetKind() string {
@@ -7721,7 +7822,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7733,7 +7834,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7746,7 +7847,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Logs) GetKind() string {
@@ -7842,7 +7943,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7854,7 +7955,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7867,7 +7968,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{83}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Scale) GetKind() string {
@@ -7930,7 +8031,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7942,7 +8043,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7955,7 +8056,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{84}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Patch) GetKind() string {
@@ -8021,7 +8122,7 @@ type RolloutHistory struct {
 
 func (x *RolloutHistory) Reset() {
 	*x = RolloutHistory{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8033,7 +8134,7 @@ func (x *RolloutHistory) String() string {
 func (*RolloutHistory) ProtoMessage() {}
 
 func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8046,7 +8147,7 @@ func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutHistory.ProtoReflect.Descriptor instead.
 func (*RolloutHistory) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{85}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RolloutHistory) GetKind() string {
@@ -8091,7 +8192,7 @@ type RolloutUndo struct {
 
 func (x *RolloutUndo) Reset() {
 	*x = RolloutUndo{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8103,7 +8204,7 @@ func (x *RolloutUndo) String() string {
 func (*RolloutUndo) ProtoMessage() {}
 
 func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8116,7 +8217,7 @@ func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutUndo.ProtoReflect.Descriptor instead.
 func (*RolloutUndo) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{86}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RolloutUndo) GetKind() string {
@@ -8159,7 +8260,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8171,7 +8272,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8184,7 +8285,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{87}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Rollout) GetKind() string {
@@ -8222,7 +8323,7 @@ type Top struct {
 
 func (x *Top) Reset() {
 	*x = Top{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8234,7 +8335,7 @@ func (x *Top) String() string {
 func (*Top) ProtoMessage() {}
 
 func (x *Top) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8247,7 +8348,7 @@ func (x *Top) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Top.ProtoReflect.Descriptor instead.
 func (*Top) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{88}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Top) GetNamespace() string {
@@ -8297,7 +8398,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	" \x01(\v2\x1a.fairlead.link.v1.RelistedH\x00R\brelisted\x12H\n" +
 	"\x0eproblem_report\x18\v \x01(\v2\x1f.fairlead.link.v1.ProblemReportH\x00R\rproblemReport\x12[\n" +
 	"\x15handover_check_result\x18\f \x01(\v2%.fairlead.link.v1.HandoverCheckResultH\x00R\x13handoverCheckResultB\a\n" +
-	"\x05frame\"\xf0\x06\n" +
+	"\x05frame\"\xb7\a\n" +
 	"\vSessionDown\x125\n" +
 	"\awelcome\x18\x01 \x01(\v2\x19.fairlead.link.v1.WelcomeH\x00R\awelcome\x12<\n" +
 	"\averdict\x18\x02 \x01(\v2 .fairlead.link.v1.AccountVerdictH\x00R\averdict\x128\n" +
@@ -8313,7 +8414,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\bwithdraw\x18\v \x01(\v2\x1a.fairlead.link.v1.WithdrawH\x00R\bwithdraw\x122\n" +
 	"\x06relist\x18\f \x01(\v2\x18.fairlead.link.v1.RelistH\x00R\x06relist\x12N\n" +
 	"\x10served_elsewhere\x18\x0e \x01(\v2!.fairlead.link.v1.ServedElsewhereH\x00R\x0fservedElsewhere\x12H\n" +
-	"\x0ehandover_check\x18\x0f \x01(\v2\x1f.fairlead.link.v1.HandoverCheckH\x00R\rhandoverCheck\x12#\n" +
+	"\x0ehandover_check\x18\x0f \x01(\v2\x1f.fairlead.link.v1.HandoverCheckH\x00R\rhandoverCheck\x12E\n" +
+	"\rreplica_check\x18\x10 \x01(\v2\x1e.fairlead.link.v1.ReplicaCheckH\x00R\freplicaCheck\x12#\n" +
 	"\rdatabase_mark\x18\r \x01(\fR\fdatabaseMarkB\a\n" +
 	"\x05frame\"}\n" +
 	"\tChallenge\x12\x14\n" +
@@ -8336,7 +8438,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\aresumes\x18\x06 \x03(\v2\x18.fairlead.link.v1.ResumeR\aresumes\x12,\n" +
 	"\x12newest_cats_format\x18\a \x01(\rR\x10newestCatsFormat\x12'\n" +
 	"\x0faccounts_follow\x18\b \x01(\bR\x0eaccountsFollow\x12#\n" +
-	"\rdatabase_mark\x18\t \x01(\fR\fdatabaseMark\"\xbe\x01\n" +
+	"\rdatabase_mark\x18\t \x01(\fR\fdatabaseMark\"\xf8\x01\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -8346,12 +8448,18 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\n" +
 	"capability\x18\x06 \x01(\rR\n" +
 	"capability\x12!\n" +
-	"\ftrusted_pins\x18\a \x03(\tR\vtrustedPins\"L\n" +
+	"\ftrusted_pins\x18\a \x03(\tR\vtrustedPins\x12\x15\n" +
+	"\x06key_id\x18\b \x01(\tR\x05keyId\x12!\n" +
+	"\fcluster_mark\x18\t \x01(\tR\vclusterMark\"\xa6\x01\n" +
+	"\fReplicaCheck\x12U\n" +
+	"\rcluster_marks\x18\x01 \x03(\v20.fairlead.link.v1.ReplicaCheck.ClusterMarksEntryR\fclusterMarks\x1a?\n" +
+	"\x11ClusterMarksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"L\n" +
 	"\x06Resume\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04anew\x18\x03 \x01(\bR\x04anew\"\xee\n" +
-	"\n" +
+	"\x04anew\x18\x03 \x01(\bR\x04anew\"\xb0\v\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\venvironment\x18\x02 \x01(\tR\venvironment\x12!\n" +
@@ -8385,7 +8493,10 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\n" +
 	"moved_from\x18\x1a \x03(\tR\tmovedFrom\x12%\n" +
 	"\x0eunset_settings\x18\x1b \x03(\tR\runsetSettings\x127\n" +
-	"\tinherited\x18\x1c \x01(\v2\x19.fairlead.link.v1.AccountR\tinherited\x1aW\n" +
+	"\tinherited\x18\x1c \x01(\v2\x19.fairlead.link.v1.AccountR\tinherited\x12!\n" +
+	"\fcluster_mark\x18\x1d \x01(\tR\vclusterMark\x12\x1d\n" +
+	"\n" +
+	"copy_marks\x18\x1e \x03(\tR\tcopyMarks\x1aW\n" +
 	"\x10PermissionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
 	"\x05value\x18\x02 \x01(\v2\x17.fairlead.link.v1.RolesR\x05value:\x028\x01\x1a9\n" +
@@ -8979,7 +9090,7 @@ func file_fairlead_link_v1_link_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(Problem_Type)(0),           // 0: fairlead.link.v1.Problem.Type
 	(DryRunResult_State)(0),     // 1: fairlead.link.v1.DryRunResult.State
@@ -8993,219 +9104,223 @@ var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(*Proof)(nil),               // 9: fairlead.link.v1.Proof
 	(*Hello)(nil),               // 10: fairlead.link.v1.Hello
 	(*Agent)(nil),               // 11: fairlead.link.v1.Agent
-	(*Resume)(nil),              // 12: fairlead.link.v1.Resume
-	(*Account)(nil),             // 13: fairlead.link.v1.Account
-	(*RawResources)(nil),        // 14: fairlead.link.v1.RawResources
-	(*Roles)(nil),               // 15: fairlead.link.v1.Roles
-	(*CustomResource)(nil),      // 16: fairlead.link.v1.CustomResource
-	(*CachingPolicy)(nil),       // 17: fairlead.link.v1.CachingPolicy
-	(*Accounts)(nil),            // 18: fairlead.link.v1.Accounts
-	(*Facts)(nil),               // 19: fairlead.link.v1.Facts
-	(*AccessReport)(nil),        // 20: fairlead.link.v1.AccessReport
-	(*AccessScope)(nil),         // 21: fairlead.link.v1.AccessScope
-	(*ShortSessions)(nil),       // 22: fairlead.link.v1.ShortSessions
-	(*BlockedChange)(nil),       // 23: fairlead.link.v1.BlockedChange
-	(*ListFailure)(nil),         // 24: fairlead.link.v1.ListFailure
-	(*CacheProblem)(nil),        // 25: fairlead.link.v1.CacheProblem
-	(*Compared)(nil),            // 26: fairlead.link.v1.Compared
-	(*Heartbeat)(nil),           // 27: fairlead.link.v1.Heartbeat
-	(*Metrics)(nil),             // 28: fairlead.link.v1.Metrics
-	(*ProblemReport)(nil),       // 29: fairlead.link.v1.ProblemReport
-	(*Problem)(nil),             // 30: fairlead.link.v1.Problem
-	(*ServedElsewhere)(nil),     // 31: fairlead.link.v1.ServedElsewhere
-	(*Goodbye)(nil),             // 32: fairlead.link.v1.Goodbye
-	(*Welcome)(nil),             // 33: fairlead.link.v1.Welcome
-	(*AccountVerdict)(nil),      // 34: fairlead.link.v1.AccountVerdict
-	(*AccountSettings)(nil),     // 35: fairlead.link.v1.AccountSettings
-	(*CachePolicy)(nil),         // 36: fairlead.link.v1.CachePolicy
-	(*Assign)(nil),              // 37: fairlead.link.v1.Assign
-	(*Assigned)(nil),            // 38: fairlead.link.v1.Assigned
-	(*Withdraw)(nil),            // 39: fairlead.link.v1.Withdraw
-	(*Attached)(nil),            // 40: fairlead.link.v1.Attached
-	(*Survey)(nil),              // 41: fairlead.link.v1.Survey
-	(*Relist)(nil),              // 42: fairlead.link.v1.Relist
-	(*Relisted)(nil),            // 43: fairlead.link.v1.Relisted
-	(*HandoverCheck)(nil),       // 44: fairlead.link.v1.HandoverCheck
-	(*HandoverCheckResult)(nil), // 45: fairlead.link.v1.HandoverCheckResult
-	(*Access)(nil),              // 46: fairlead.link.v1.Access
-	(*DeployedResource)(nil),    // 47: fairlead.link.v1.DeployedResource
-	(*DryRunResult)(nil),        // 48: fairlead.link.v1.DryRunResult
-	(*Detached)(nil),            // 49: fairlead.link.v1.Detached
-	(*Drain)(nil),               // 50: fairlead.link.v1.Drain
-	(*Close)(nil),               // 51: fairlead.link.v1.Close
-	(*InventoryUp)(nil),         // 52: fairlead.link.v1.InventoryUp
-	(*Batch)(nil),               // 53: fairlead.link.v1.Batch
-	(*Change)(nil),              // 54: fairlead.link.v1.Change
-	(*Key)(nil),                 // 55: fairlead.link.v1.Key
-	(*Row)(nil),                 // 56: fairlead.link.v1.Row
-	(*Link)(nil),                // 57: fairlead.link.v1.Link
-	(*Group)(nil),               // 58: fairlead.link.v1.Group
-	(*Digest)(nil),              // 59: fairlead.link.v1.Digest
-	(*Page)(nil),                // 60: fairlead.link.v1.Page
-	(*Entry)(nil),               // 61: fairlead.link.v1.Entry
-	(*InventoryDown)(nil),       // 62: fairlead.link.v1.InventoryDown
-	(*Ack)(nil),                 // 63: fairlead.link.v1.Ack
-	(*Credit)(nil),              // 64: fairlead.link.v1.Credit
-	(*Verdict)(nil),             // 65: fairlead.link.v1.Verdict
-	(*Audit)(nil),               // 66: fairlead.link.v1.Audit
-	(*Want)(nil),                // 67: fairlead.link.v1.Want
-	(*Rejected)(nil),            // 68: fairlead.link.v1.Rejected
-	(*OperationDown)(nil),       // 69: fairlead.link.v1.OperationDown
-	(*Start)(nil),               // 70: fairlead.link.v1.Start
-	(*Cancel)(nil),              // 71: fairlead.link.v1.Cancel
-	(*Received)(nil),            // 72: fairlead.link.v1.Received
-	(*OperationUp)(nil),         // 73: fairlead.link.v1.OperationUp
-	(*Output)(nil),              // 74: fairlead.link.v1.Output
-	(*Outcome)(nil),             // 75: fairlead.link.v1.Outcome
-	(*Cause)(nil),               // 76: fairlead.link.v1.Cause
-	(*Effect)(nil),              // 77: fairlead.link.v1.Effect
-	(*Failure)(nil),             // 78: fairlead.link.v1.Failure
-	(*Operation)(nil),           // 79: fairlead.link.v1.Operation
-	(*Rehearsal)(nil),           // 80: fairlead.link.v1.Rehearsal
-	(*Caller)(nil),              // 81: fairlead.link.v1.Caller
-	(*Get)(nil),                 // 82: fairlead.link.v1.Get
-	(*List)(nil),                // 83: fairlead.link.v1.List
-	(*Apply)(nil),               // 84: fairlead.link.v1.Apply
-	(*Create)(nil),              // 85: fairlead.link.v1.Create
-	(*Replace)(nil),             // 86: fairlead.link.v1.Replace
-	(*Delete)(nil),              // 87: fairlead.link.v1.Delete
-	(*Logs)(nil),                // 88: fairlead.link.v1.Logs
-	(*Scale)(nil),               // 89: fairlead.link.v1.Scale
-	(*Patch)(nil),               // 90: fairlead.link.v1.Patch
-	(*RolloutHistory)(nil),      // 91: fairlead.link.v1.RolloutHistory
-	(*RolloutUndo)(nil),         // 92: fairlead.link.v1.RolloutUndo
-	(*Rollout)(nil),             // 93: fairlead.link.v1.Rollout
-	(*Top)(nil),                 // 94: fairlead.link.v1.Top
-	nil,                         // 95: fairlead.link.v1.Account.PermissionsEntry
-	nil,                         // 96: fairlead.link.v1.Account.LabelsEntry
-	nil,                         // 97: fairlead.link.v1.ServedElsewhere.AccountsEntry
+	(*ReplicaCheck)(nil),        // 12: fairlead.link.v1.ReplicaCheck
+	(*Resume)(nil),              // 13: fairlead.link.v1.Resume
+	(*Account)(nil),             // 14: fairlead.link.v1.Account
+	(*RawResources)(nil),        // 15: fairlead.link.v1.RawResources
+	(*Roles)(nil),               // 16: fairlead.link.v1.Roles
+	(*CustomResource)(nil),      // 17: fairlead.link.v1.CustomResource
+	(*CachingPolicy)(nil),       // 18: fairlead.link.v1.CachingPolicy
+	(*Accounts)(nil),            // 19: fairlead.link.v1.Accounts
+	(*Facts)(nil),               // 20: fairlead.link.v1.Facts
+	(*AccessReport)(nil),        // 21: fairlead.link.v1.AccessReport
+	(*AccessScope)(nil),         // 22: fairlead.link.v1.AccessScope
+	(*ShortSessions)(nil),       // 23: fairlead.link.v1.ShortSessions
+	(*BlockedChange)(nil),       // 24: fairlead.link.v1.BlockedChange
+	(*ListFailure)(nil),         // 25: fairlead.link.v1.ListFailure
+	(*CacheProblem)(nil),        // 26: fairlead.link.v1.CacheProblem
+	(*Compared)(nil),            // 27: fairlead.link.v1.Compared
+	(*Heartbeat)(nil),           // 28: fairlead.link.v1.Heartbeat
+	(*Metrics)(nil),             // 29: fairlead.link.v1.Metrics
+	(*ProblemReport)(nil),       // 30: fairlead.link.v1.ProblemReport
+	(*Problem)(nil),             // 31: fairlead.link.v1.Problem
+	(*ServedElsewhere)(nil),     // 32: fairlead.link.v1.ServedElsewhere
+	(*Goodbye)(nil),             // 33: fairlead.link.v1.Goodbye
+	(*Welcome)(nil),             // 34: fairlead.link.v1.Welcome
+	(*AccountVerdict)(nil),      // 35: fairlead.link.v1.AccountVerdict
+	(*AccountSettings)(nil),     // 36: fairlead.link.v1.AccountSettings
+	(*CachePolicy)(nil),         // 37: fairlead.link.v1.CachePolicy
+	(*Assign)(nil),              // 38: fairlead.link.v1.Assign
+	(*Assigned)(nil),            // 39: fairlead.link.v1.Assigned
+	(*Withdraw)(nil),            // 40: fairlead.link.v1.Withdraw
+	(*Attached)(nil),            // 41: fairlead.link.v1.Attached
+	(*Survey)(nil),              // 42: fairlead.link.v1.Survey
+	(*Relist)(nil),              // 43: fairlead.link.v1.Relist
+	(*Relisted)(nil),            // 44: fairlead.link.v1.Relisted
+	(*HandoverCheck)(nil),       // 45: fairlead.link.v1.HandoverCheck
+	(*HandoverCheckResult)(nil), // 46: fairlead.link.v1.HandoverCheckResult
+	(*Access)(nil),              // 47: fairlead.link.v1.Access
+	(*DeployedResource)(nil),    // 48: fairlead.link.v1.DeployedResource
+	(*DryRunResult)(nil),        // 49: fairlead.link.v1.DryRunResult
+	(*Detached)(nil),            // 50: fairlead.link.v1.Detached
+	(*Drain)(nil),               // 51: fairlead.link.v1.Drain
+	(*Close)(nil),               // 52: fairlead.link.v1.Close
+	(*InventoryUp)(nil),         // 53: fairlead.link.v1.InventoryUp
+	(*Batch)(nil),               // 54: fairlead.link.v1.Batch
+	(*Change)(nil),              // 55: fairlead.link.v1.Change
+	(*Key)(nil),                 // 56: fairlead.link.v1.Key
+	(*Row)(nil),                 // 57: fairlead.link.v1.Row
+	(*Link)(nil),                // 58: fairlead.link.v1.Link
+	(*Group)(nil),               // 59: fairlead.link.v1.Group
+	(*Digest)(nil),              // 60: fairlead.link.v1.Digest
+	(*Page)(nil),                // 61: fairlead.link.v1.Page
+	(*Entry)(nil),               // 62: fairlead.link.v1.Entry
+	(*InventoryDown)(nil),       // 63: fairlead.link.v1.InventoryDown
+	(*Ack)(nil),                 // 64: fairlead.link.v1.Ack
+	(*Credit)(nil),              // 65: fairlead.link.v1.Credit
+	(*Verdict)(nil),             // 66: fairlead.link.v1.Verdict
+	(*Audit)(nil),               // 67: fairlead.link.v1.Audit
+	(*Want)(nil),                // 68: fairlead.link.v1.Want
+	(*Rejected)(nil),            // 69: fairlead.link.v1.Rejected
+	(*OperationDown)(nil),       // 70: fairlead.link.v1.OperationDown
+	(*Start)(nil),               // 71: fairlead.link.v1.Start
+	(*Cancel)(nil),              // 72: fairlead.link.v1.Cancel
+	(*Received)(nil),            // 73: fairlead.link.v1.Received
+	(*OperationUp)(nil),         // 74: fairlead.link.v1.OperationUp
+	(*Output)(nil),              // 75: fairlead.link.v1.Output
+	(*Outcome)(nil),             // 76: fairlead.link.v1.Outcome
+	(*Cause)(nil),               // 77: fairlead.link.v1.Cause
+	(*Effect)(nil),              // 78: fairlead.link.v1.Effect
+	(*Failure)(nil),             // 79: fairlead.link.v1.Failure
+	(*Operation)(nil),           // 80: fairlead.link.v1.Operation
+	(*Rehearsal)(nil),           // 81: fairlead.link.v1.Rehearsal
+	(*Caller)(nil),              // 82: fairlead.link.v1.Caller
+	(*Get)(nil),                 // 83: fairlead.link.v1.Get
+	(*List)(nil),                // 84: fairlead.link.v1.List
+	(*Apply)(nil),               // 85: fairlead.link.v1.Apply
+	(*Create)(nil),              // 86: fairlead.link.v1.Create
+	(*Replace)(nil),             // 87: fairlead.link.v1.Replace
+	(*Delete)(nil),              // 88: fairlead.link.v1.Delete
+	(*Logs)(nil),                // 89: fairlead.link.v1.Logs
+	(*Scale)(nil),               // 90: fairlead.link.v1.Scale
+	(*Patch)(nil),               // 91: fairlead.link.v1.Patch
+	(*RolloutHistory)(nil),      // 92: fairlead.link.v1.RolloutHistory
+	(*RolloutUndo)(nil),         // 93: fairlead.link.v1.RolloutUndo
+	(*Rollout)(nil),             // 94: fairlead.link.v1.Rollout
+	(*Top)(nil),                 // 95: fairlead.link.v1.Top
+	nil,                         // 96: fairlead.link.v1.ReplicaCheck.ClusterMarksEntry
+	nil,                         // 97: fairlead.link.v1.Account.PermissionsEntry
+	nil,                         // 98: fairlead.link.v1.Account.LabelsEntry
+	nil,                         // 99: fairlead.link.v1.ServedElsewhere.AccountsEntry
 }
 var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	10,  // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
-	18,  // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
-	19,  // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
-	27,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	32,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
+	19,  // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
+	20,  // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
+	28,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	33,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
 	9,   // 5: fairlead.link.v1.SessionUp.proof:type_name -> fairlead.link.v1.Proof
-	26,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
-	28,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
-	38,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
-	43,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
-	29,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
-	45,  // 11: fairlead.link.v1.SessionUp.handover_check_result:type_name -> fairlead.link.v1.HandoverCheckResult
-	33,  // 12: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
-	34,  // 13: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
-	40,  // 14: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
-	49,  // 15: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
-	27,  // 16: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	50,  // 17: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
-	51,  // 18: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
+	27,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
+	29,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
+	39,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
+	44,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
+	30,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
+	46,  // 11: fairlead.link.v1.SessionUp.handover_check_result:type_name -> fairlead.link.v1.HandoverCheckResult
+	34,  // 12: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
+	35,  // 13: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
+	41,  // 14: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
+	50,  // 15: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
+	28,  // 16: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	51,  // 17: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
+	52,  // 18: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
 	8,   // 19: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
-	41,  // 20: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
-	37,  // 21: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
-	39,  // 22: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
-	42,  // 23: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
-	31,  // 24: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
-	44,  // 25: fairlead.link.v1.SessionDown.handover_check:type_name -> fairlead.link.v1.HandoverCheck
-	11,  // 26: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
-	13,  // 27: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
-	12,  // 28: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
-	16,  // 29: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	95,  // 30: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
-	17,  // 31: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	14,  // 32: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
-	96,  // 33: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
-	13,  // 34: fairlead.link.v1.Account.inherited:type_name -> fairlead.link.v1.Account
-	13,  // 35: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
-	16,  // 36: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	24,  // 37: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
-	25,  // 38: fairlead.link.v1.Facts.cache_problems:type_name -> fairlead.link.v1.CacheProblem
-	20,  // 39: fairlead.link.v1.Facts.access:type_name -> fairlead.link.v1.AccessReport
-	22,  // 40: fairlead.link.v1.Facts.short_sessions:type_name -> fairlead.link.v1.ShortSessions
-	23,  // 41: fairlead.link.v1.Facts.blocked_change:type_name -> fairlead.link.v1.BlockedChange
-	21,  // 42: fairlead.link.v1.AccessReport.scopes:type_name -> fairlead.link.v1.AccessScope
-	58,  // 43: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
-	58,  // 44: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	11,  // 45: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
-	30,  // 46: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
-	0,   // 47: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
-	97,  // 48: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
-	36,  // 49: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	35,  // 50: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	13,  // 51: fairlead.link.v1.AccountVerdict.inherited:type_name -> fairlead.link.v1.Account
-	17,  // 52: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	58,  // 53: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	24,  // 54: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
-	37,  // 55: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
-	46,  // 56: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
-	47,  // 57: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
-	13,  // 58: fairlead.link.v1.HandoverCheck.inherited:type_name -> fairlead.link.v1.Account
-	13,  // 59: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
-	46,  // 60: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
-	48,  // 61: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
-	1,   // 62: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
-	46,  // 63: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
-	2,   // 64: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	53,  // 65: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	59,  // 66: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	60,  // 67: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	54,  // 68: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	56,  // 69: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	55,  // 70: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	57,  // 71: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	57,  // 72: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	55,  // 73: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	55,  // 74: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	55,  // 75: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	58,  // 76: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	58,  // 77: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	61,  // 78: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	63,  // 79: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	64,  // 80: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	65,  // 81: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	67,  // 82: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	68,  // 83: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	66,  // 84: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
-	58,  // 85: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	59,  // 86: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
-	58,  // 87: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	58,  // 88: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	70,  // 89: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	71,  // 90: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	72,  // 91: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	79,  // 92: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	74,  // 93: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	75,  // 94: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	3,   // 95: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	78,  // 96: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	77,  // 97: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	76,  // 98: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	4,   // 99: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	5,   // 100: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	82,  // 101: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	83,  // 102: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	84,  // 103: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	85,  // 104: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	86,  // 105: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	87,  // 106: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	88,  // 107: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	89,  // 108: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	90,  // 109: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	91,  // 110: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	92,  // 111: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	93,  // 112: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	93,  // 113: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	93,  // 114: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	94,  // 115: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	80,  // 116: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	81,  // 117: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	79,  // 118: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	15,  // 119: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	120, // [120:120] is the sub-list for method output_type
-	120, // [120:120] is the sub-list for method input_type
-	120, // [120:120] is the sub-list for extension type_name
-	120, // [120:120] is the sub-list for extension extendee
-	0,   // [0:120] is the sub-list for field type_name
+	42,  // 20: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
+	38,  // 21: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
+	40,  // 22: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
+	43,  // 23: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
+	32,  // 24: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
+	45,  // 25: fairlead.link.v1.SessionDown.handover_check:type_name -> fairlead.link.v1.HandoverCheck
+	12,  // 26: fairlead.link.v1.SessionDown.replica_check:type_name -> fairlead.link.v1.ReplicaCheck
+	11,  // 27: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
+	14,  // 28: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
+	13,  // 29: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
+	96,  // 30: fairlead.link.v1.ReplicaCheck.cluster_marks:type_name -> fairlead.link.v1.ReplicaCheck.ClusterMarksEntry
+	17,  // 31: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	97,  // 32: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
+	18,  // 33: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	15,  // 34: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
+	98,  // 35: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
+	14,  // 36: fairlead.link.v1.Account.inherited:type_name -> fairlead.link.v1.Account
+	14,  // 37: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
+	17,  // 38: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	25,  // 39: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
+	26,  // 40: fairlead.link.v1.Facts.cache_problems:type_name -> fairlead.link.v1.CacheProblem
+	21,  // 41: fairlead.link.v1.Facts.access:type_name -> fairlead.link.v1.AccessReport
+	23,  // 42: fairlead.link.v1.Facts.short_sessions:type_name -> fairlead.link.v1.ShortSessions
+	24,  // 43: fairlead.link.v1.Facts.blocked_change:type_name -> fairlead.link.v1.BlockedChange
+	22,  // 44: fairlead.link.v1.AccessReport.scopes:type_name -> fairlead.link.v1.AccessScope
+	59,  // 45: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
+	59,  // 46: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
+	11,  // 47: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
+	31,  // 48: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
+	0,   // 49: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
+	99,  // 50: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
+	37,  // 51: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	36,  // 52: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	14,  // 53: fairlead.link.v1.AccountVerdict.inherited:type_name -> fairlead.link.v1.Account
+	18,  // 54: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	59,  // 55: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	25,  // 56: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
+	38,  // 57: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
+	47,  // 58: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
+	48,  // 59: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
+	14,  // 60: fairlead.link.v1.HandoverCheck.inherited:type_name -> fairlead.link.v1.Account
+	14,  // 61: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
+	47,  // 62: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
+	49,  // 63: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
+	1,   // 64: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
+	47,  // 65: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
+	2,   // 66: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	54,  // 67: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	60,  // 68: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	61,  // 69: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	55,  // 70: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	57,  // 71: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	56,  // 72: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	58,  // 73: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	58,  // 74: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	56,  // 75: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	56,  // 76: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	56,  // 77: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	59,  // 78: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	59,  // 79: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	62,  // 80: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	64,  // 81: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	65,  // 82: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	66,  // 83: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	68,  // 84: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	69,  // 85: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	67,  // 86: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
+	59,  // 87: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	60,  // 88: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
+	59,  // 89: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	59,  // 90: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	71,  // 91: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	72,  // 92: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	73,  // 93: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	80,  // 94: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	75,  // 95: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	76,  // 96: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	3,   // 97: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	79,  // 98: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	78,  // 99: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	77,  // 100: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	4,   // 101: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	5,   // 102: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	83,  // 103: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	84,  // 104: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	85,  // 105: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	86,  // 106: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	87,  // 107: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	88,  // 108: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	89,  // 109: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	90,  // 110: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	91,  // 111: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	92,  // 112: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	93,  // 113: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	94,  // 114: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	94,  // 115: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	94,  // 116: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	95,  // 117: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	81,  // 118: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	82,  // 119: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	80,  // 120: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	16,  // 121: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	122, // [122:122] is the sub-list for method output_type
+	122, // [122:122] is the sub-list for method input_type
+	122, // [122:122] is the sub-list for extension type_name
+	122, // [122:122] is the sub-list for extension extendee
+	0,   // [0:122] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
@@ -9242,19 +9357,20 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionDown_Relist)(nil),
 		(*SessionDown_ServedElsewhere)(nil),
 		(*SessionDown_HandoverCheck)(nil),
+		(*SessionDown_ReplicaCheck)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[46].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[47].OneofWrappers = []any{
 		(*InventoryUp_Batch)(nil),
 		(*InventoryUp_Digest)(nil),
 		(*InventoryUp_Page)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[48].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[49].OneofWrappers = []any{
 		(*Change_PutRow)(nil),
 		(*Change_DeleteRow)(nil),
 		(*Change_PutLink)(nil),
 		(*Change_DeleteLink)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[56].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[57].OneofWrappers = []any{
 		(*InventoryDown_Ack)(nil),
 		(*InventoryDown_Credit)(nil),
 		(*InventoryDown_Verdict)(nil),
@@ -9262,18 +9378,18 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*InventoryDown_Rejected)(nil),
 		(*InventoryDown_Audit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[63].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[64].OneofWrappers = []any{
 		(*OperationDown_Start)(nil),
 		(*OperationDown_Cancel)(nil),
 		(*OperationDown_Received)(nil),
 		(*OperationDown_OutputCredit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[67].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[68].OneofWrappers = []any{
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[69].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[73].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[70].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[74].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
 		(*Operation_Apply)(nil),
@@ -9291,15 +9407,15 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*Operation_Top)(nil),
 		(*Operation_Rehearsal)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[82].OneofWrappers = []any{}
 	file_fairlead_link_v1_link_proto_msgTypes[83].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[84].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_link_v1_link_proto_rawDesc), len(file_fairlead_link_v1_link_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   92,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
