@@ -105,7 +105,8 @@ const (
 	GroupOutputBytes = 64 << 20
 	// OperationBytes is the size of an operation, including manifests: the operation is rejected.
 	OperationBytes = FrameBytes - 64<<10
-	// Operations is the number of concurrent operations per bridge: additional operations are rejected.
+	// Operations is the number of concurrent operations per bridge (a quarter is reserved for changes): additional
+	// operations are rejected.
 	Operations = 4096
 	// OperationTimeout is the duration of a command: the command is canceled.
 	OperationTimeout = 24 * time.Hour

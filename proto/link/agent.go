@@ -190,7 +190,7 @@ func (a *Agent) advanceClock(now time.Time) {
 // Tick advances the clock and runs timers. Call it about once a second.
 func (a *Agent) Tick(now time.Time) {
 	a.advanceClock(now)
-	a.operations.tick(a.now)
+	a.operations.tick(a.now, a.session.isOpen())
 	for _, acc := range a.accountList {
 		acc.tick(a)
 	}

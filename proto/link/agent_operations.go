@@ -25,7 +25,7 @@ func (a *Agent) ReceivedOperation(now time.Time, frame *linkv1.OperationDown) {
 	case *linkv1.OperationDown_Cancel:
 		l.cancel(a.now, id, f.Cancel.GetReason())
 	case *linkv1.OperationDown_Received:
-		l.releaseResult(id)
+		l.releaseResult(a.now, id)
 	case *linkv1.OperationDown_OutputCredit:
 		if e := l.entries[id]; e != nil {
 			e.creditLimit = addClamped(e.creditLimit, f.OutputCredit)
@@ -37,7 +37,7 @@ func (a *Agent) ReceivedOperation(now time.Time, frame *linkv1.OperationDown) {
 }
 
 // NextOperation returns the next frame for the operations stream. It returns nil if there is nothing to send or the
-// flow control credit is used up. Operations are served round-robin.
+// flow control credit is used up. The lanes are served round-robin, and so are the operations of a lane.
 func (a *Agent) NextOperation() *linkv1.OperationUp {
 	if !a.session.isOpen() {
 		return nil
@@ -63,5 +63,10 @@ func (a *Agent) Finish(now time.Time, id string, outcome *linkv1.Outcome) {
 // Ledger returns the number of waiting or running operations, the number of retained results, and the size of the
 // buffered output.
 func (a *Agent) Ledger() (active, results, bytes int) {
-	return len(a.operations.activeEntries), len(a.operations.finishedEntries), a.operations.outputBytes
+	for i := range a.operations.lanes {
+		lane := &a.operations.lanes[i]
+		active += len(lane.activeEntries)
+		results += len(lane.finishedEntries)
+	}
+	return active, results, a.operations.outputBytes
 }

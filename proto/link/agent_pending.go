@@ -9,7 +9,7 @@ func (a *Agent) PendingStreams() PendingStreams {
 	return PendingStreams{
 		Session:    a.session.hasPendingFrames(),
 		Inventory:  a.accountsToSend.len() > 0,
-		Operations: a.operations.sendQueue.len() > 0,
+		Operations: a.operations.mayHaveFrame(),
 	}
 }
 

@@ -211,14 +211,11 @@ func checkAgentInvariants(t *testing.T, n *agentNode) {
 		len(acc.groupList) > maxRowGroupsPerAccount {
 		t.Fatalf("%d items wanted, %d groups", acc.requestedItemCount, len(acc.groupList))
 	}
-	if l.runningCount > l.cfg.Running+len(n.core.accounts) ||
-		len(l.activeEntries) > l.cfg.Running+l.cfg.Waiting+2*len(n.core.accounts) || l.resultCount > l.cfg.Results ||
-		len(l.tombstones) > 4*l.cfg.Marks {
-		t.Fatalf("%d run, %d active, %d results, %d marks", l.runningCount, len(l.activeEntries), l.resultCount,
-			len(l.tombstones))
+	if err := checkLedgerBounds(l, len(n.core.accounts)); err != nil {
+		t.Fatal(err)
 	}
-	if l.outputBytes < 0 || l.outputBytes > l.cfg.Bytes+(l.cfg.Running+len(n.core.accounts))*minOutputBufferBytes {
-		t.Fatalf("%d bytes of output are kept", l.outputBytes)
+	if len(l.tombstones) > 4*l.cfg.Marks {
+		t.Fatalf("%d tombstones", len(l.tombstones))
 	}
 	for id, count := range n.w.effects {
 		if count > 1 {

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"slices"
 	"time"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -9,8 +10,8 @@ import (
 const (
 	// maxChunkBytes limits the data in an Output frame. It is below the protocol's limit of 1 MiB.
 	maxChunkBytes = 256 << 10
-	// minOutputBufferBytes is how much output each running operation may buffer even if LedgerConfig.Bytes is used up,
-	// so that no operation can starve another.
+	// minOutputBufferBytes is how much output each operation may buffer in addition to LedgerConfig.Bytes, so that no
+	// operation can starve another.
 	minOutputBufferBytes = 64 << 10
 	// maxOutputWindow limits the buffered output of one operation, regardless of the credit that a bridge grants.
 	maxOutputWindow = 8 << 20
@@ -18,30 +19,33 @@ const (
 	ledgerCleanupInterval = 30 * time.Second
 )
 
+const cannotResumeReason = "the output needed to resume the operation is no longer available"
+
 func (c *LedgerConfig) applyDefaults() {
 	setDefault(&c.Running, 256)
 	setDefault(&c.Waiting, 1024)
 	c.Waiting = max(c.Waiting, 0)
 	setDefault(&c.Each, 64)
 	setDefault(&c.EachWaiting, 256)
-	setDefault(&c.Bytes, 64<<20)
+	setDefault(&c.Bytes, 20<<20)
 	setDefault(&c.Results, 1024)
 	setDefault(&c.Marks, 65_536)
 	setDefault(&c.Retain, 10*time.Minute)
 }
 
 // LedgerConfig limits the operations of an Agent. Fields left at zero use the defaults shown in parentheses.
+//
+// Except for Marks, each limit applies separately to changes, to logs and to other reads.
 type LedgerConfig struct {
 	// Running (256) limits the concurrent operations. Waiting (1,024) limits the queued operations, and a negative
 	// value disables queuing. Further operations are rejected. Each account may always have one running and one queued
 	// operation, so that it is never blocked by another account's API server.
 	Running, Waiting int
 	// Each (64) limits the concurrent operations of one account, and EachWaiting (256) limits its queued operations.
-	// The default for Each is below the agent's limit on waiting requests per API server, because several accounts may
-	// share one server.
 	Each, EachWaiting int
-	// Bytes (64 MiB) limits the buffered output of running and finished operations. Results (1,024) limits the retained
-	// results.
+	// Bytes (20 MiB) limits the buffered output beyond the first 64 KiB of each operation. At the limit, operations
+	// write more slowly. Results (1,024) limits the running operations and the retained results together. At the limit,
+	// operations stay queued.
 	Bytes, Results int
 	// Marks (65,536) limits the mutation IDs that are tracked so that no mutation starts twice. Each ID is kept until
 	// Retain (10 min) after its deadline. At the limit, new mutations are rejected.
@@ -55,24 +59,20 @@ type LedgerConfig struct {
 //   - A mutation starts at most once. Its ID has an entry or a tombstone from its first frame until no bridge can
 //     request it any longer.
 //   - An operation that was reported as NOT_STARTED never starts.
-//   - A result is retained until the caller has received it or it is evicted. Its tombstone then records that the
-//     result is lost.
+//   - A result is retained until the caller has received it, or no caller has claimed it for claimTimeout. If it is
+//     evicted then, its tombstone records that the result is lost.
+//   - An operation waits only for operations in its own lane.
 type operationLedger struct {
 	cfg  LedgerConfig
 	emit func(Action)
 
 	entries    map[string]*ledgerEntry
 	tombstones map[string]tombstone
-	// activeEntries holds the waiting and running operations, oldest first. finishedEntries holds the operations that
-	// have an outcome, oldest first. sendQueue holds the entries that may have a frame to send.
-	activeEntries, finishedEntries []*ledgerEntry
-	sendQueue                      queue[*ledgerEntry]
-	runningCount                   int
+	lanes      [laneCount]ledgerLane
+	// lastSentLane is the lane of the last frame. The lanes take turns on the stream.
+	lastSentLane laneKind
 	// maxRunningByAccount holds per-account overrides of the concurrency limit.
 	maxRunningByAccount map[string]int
-	// resultCount counts the finished entries whose operation ran on this agent. The other finished entries only report
-	// that the operation did not start or that its result is lost.
-	resultCount int
 	// mutationCount counts the entries that are mutations. outputBytes is the total size of the buffered output.
 	mutationCount, outputBytes int
 	shutdownReason             string
@@ -97,6 +97,7 @@ type ledgerEntry struct {
 	id         string
 	account    string
 	isMutation bool
+	lane       *ledgerLane
 	operation  *linkv1.Operation
 	deadline   time.Time
 	state      entryState
@@ -114,6 +115,8 @@ type ledgerEntry struct {
 	chunks                            [][]byte
 	baseOffset, sentOffset, endOffset uint64
 	creditLimit, outputWindow         uint64
+	// reservedBytes is the part of LedgerConfig.Bytes that the buffer uses.
+	reservedBytes int
 
 	outcome *linkv1.Outcome
 	// arrivedAt and startedAt are used only to report timings.
@@ -121,6 +124,8 @@ type ledgerEntry struct {
 	// awaitedByBridge is true if a bridge is waiting for the operation in this session. outcomeSent is true if the
 	// outcome was sent in this session.
 	awaitedByBridge, outcomeSent, inSendQueue bool
+	// claimDeadline is when the operation counts as having no caller.
+	claimDeadline time.Time
 }
 
 // tombstone records the outcome of a mutation whose ledger entry was removed, so that the same ID cannot start again.
@@ -157,7 +162,9 @@ func (l *operationLedger) start(now time.Time, id string, s *linkv1.Start, serve
 		id:              id,
 		account:         s.GetAccount(),
 		isMutation:      s.GetMutation(),
+		lane:            &l.lanes[laneKindOf(s)],
 		operation:       s.GetOperation(),
+		claimDeadline:   now.Add(claimTimeout),
 		awaitedByBridge: true,
 		arrivedAt:       now,
 		deadline:        now.Add(fromMilliseconds(s.GetDeadlineMs())),
@@ -173,7 +180,7 @@ func (l *operationLedger) start(now time.Time, id string, s *linkv1.Start, serve
 		e.deadline = laterOf(e.deadline, m.expiresAt.Add(-l.cfg.Retain))
 		l.setOutcome(e, &linkv1.Outcome{State: m.state, Reason: m.reason})
 	case s.GetOutputOffset() > 0:
-		l.setOutcome(e, resultLostOutcome("the output needed to resume the operation is no longer available"))
+		l.setOutcome(e, resultLostOutcome(cannotResumeReason))
 	case l.shutdownReason != "":
 		l.setOutcome(e, retryElsewhereOutcome(l.shutdownReason))
 	case !served, s.GetOperation() == nil:
@@ -183,13 +190,13 @@ func (l *operationLedger) start(now time.Time, id string, s *linkv1.Start, serve
 		l.setOutcome(e, notStartedOutcome("the deadline had already been exceeded"))
 	case e.isMutation && len(l.tombstones)+l.mutationCount > l.cfg.Marks:
 		l.setOutcome(e, notStartedOutcome("the agent has reached its limit of tracked changes; retry later"))
-	case !l.canAdmit(e.account):
+	case !l.canAdmit(e.lane, e.account):
 		l.setOutcome(e, notStartedOutcome("the agent has too many pending operations for account "+e.account+"; retry later"))
 	default:
 		e.creditLimit = s.GetOutputCredit()
 		e.outputWindow = max(min(e.creditLimit, maxOutputWindow), minOutputBufferBytes)
-		l.activeEntries = append(l.activeEntries, e)
-		l.startWaitingOperations(now)
+		e.lane.activeEntries = append(e.lane.activeEntries, e)
+		l.startWaitingOperations(now, e.lane)
 	}
 }
 
@@ -228,7 +235,7 @@ func (l *operationLedger) resume(e *ledgerEntry, s *linkv1.Start) {
 	e.creditLimit = max(e.creditLimit, addClamped(offset, s.GetOutputCredit()))
 	e.outputWindow = max(e.outputWindow, min(s.GetOutputCredit(), maxOutputWindow))
 	if offset < e.baseOffset || offset > e.endOffset {
-		l.discardOutput(e)
+		l.discardOutput(e, cannotResumeReason)
 	} else {
 		e.sentOffset = offset
 		l.trimOutput(e)
@@ -246,19 +253,15 @@ func (l *operationLedger) requestCancel(e *ledgerEntry, reason string) {
 
 // setOutcome finishes an entry with the given outcome, which is retained until the caller receives it.
 func (l *operationLedger) setOutcome(e *ledgerEntry, outcome *linkv1.Outcome) {
-	l.activeEntries = removeEntry(l.activeEntries, e)
+	lane := e.lane
+	lane.activeEntries = removeEntry(lane.activeEntries, e)
 	e.operation, e.outcome, e.state = nil, outcome, entryFinished
-	l.finishedEntries = append(l.finishedEntries, e)
+	lane.finishedEntries = append(lane.finishedEntries, e)
 	if e.started {
-		l.resultCount++
+		lane.resultCount++
 	}
-	// Entries that never ran are small. They have a separate limit so that they cannot evict real results.
-	for l.resultCount > l.cfg.Results {
-		l.evictOldestResult(true)
-	}
-	for len(l.finishedEntries)-l.resultCount > 4*l.cfg.Results {
-		l.evictOldestResult(false)
-	}
+	e.updateReservation()
+	l.limitRejections(lane)
 	l.scheduleSend(e)
 }
 
@@ -271,18 +274,6 @@ func removeEntry(list []*ledgerEntry, e *ledgerEntry) []*ledgerEntry {
 	return list
 }
 
-// evictOldestResult removes the oldest finished entry. If started is true, it considers only operations that ran, and
-// otherwise only operations that did not run. It prefers entries that no bridge is waiting for.
-func (l *operationLedger) evictOldestResult(started bool) {
-	var victim *ledgerEntry
-	for _, e := range l.finishedEntries {
-		if e.started == started && (victim == nil || victim.awaitedByBridge && !e.awaitedByBridge) {
-			victim = e
-		}
-	}
-	l.remove(victim)
-}
-
 // remove deletes a finished entry. A mutation leaves a tombstone, so that its ID never starts again.
 func (l *operationLedger) remove(e *ledgerEntry) {
 	if e.removed {
@@ -291,9 +282,9 @@ func (l *operationLedger) remove(e *ledgerEntry) {
 	e.removed = true
 	l.freeChunks(e)
 	delete(l.entries, e.id)
-	l.finishedEntries = removeEntry(l.finishedEntries, e)
+	e.lane.finishedEntries = removeEntry(e.lane.finishedEntries, e)
 	if e.started {
-		l.resultCount--
+		e.lane.resultCount--
 	}
 	if !e.isMutation {
 		return
@@ -332,7 +323,7 @@ func (l *operationLedger) cancel(now time.Time, id, reason string) {
 
 // releaseResult removes a result that the caller has received. If the operation has not finished, the caller has
 // stopped waiting, and the operation's output and result are discarded.
-func (l *operationLedger) releaseResult(id string) {
+func (l *operationLedger) releaseResult(now time.Time, id string) {
 	const reason = "the caller is no longer waiting for the result"
 	e := l.entries[id]
 	if e == nil {
@@ -341,6 +332,7 @@ func (l *operationLedger) releaseResult(id string) {
 	switch e.state {
 	case entryFinished:
 		l.remove(e)
+		l.startWaitingOperations(now, e.lane)
 	case entryWaiting:
 		l.setOutcome(e, notStartedOutcome(reason))
 		l.remove(e)
@@ -369,12 +361,12 @@ func (l *operationLedger) finish(now time.Time, id string, outcome *linkv1.Outco
 		outcome.Reason = e.cancelReason // the host program does not know why the operation was canceled
 	}
 	outcome.WaitedMs, outcome.RanMs = toMilliseconds(e.startedAt.Sub(e.arrivedAt)), toMilliseconds(now.Sub(e.startedAt))
-	l.runningCount--
+	e.lane.runningCount--
 	l.setOutcome(e, outcome)
 	if e.abandonedByCaller && !e.removed {
 		l.remove(e)
 	}
-	l.startWaitingOperations(now)
+	l.startWaitingOperations(now, e.lane)
 }
 
 func toMilliseconds(d time.Duration) uint64 { return uint64(max(d.Milliseconds(), 0)) }
@@ -390,29 +382,39 @@ func (l *operationLedger) disconnect() {
 // shutdown rejects all waiting and future operations.
 func (l *operationLedger) shutdown(reason string) {
 	l.shutdownReason = reason
-	for _, e := range append([]*ledgerEntry(nil), l.activeEntries...) {
-		if e.state == entryWaiting {
-			l.setOutcome(e, retryElsewhereOutcome(reason))
+	for i := range l.lanes {
+		for _, e := range slices.Clone(l.lanes[i].activeEntries) {
+			if e.state == entryWaiting {
+				l.setOutcome(e, retryElsewhereOutcome(reason))
+			}
 		}
 	}
 }
 
 // isIdle reports whether no operation is active and no bridge is waiting for a result in this session.
 func (l *operationLedger) isIdle() bool {
-	if len(l.activeEntries) > 0 {
-		return false
-	}
-	for _, e := range l.finishedEntries {
-		if e.awaitedByBridge {
+	for _, e := range l.entries {
+		if e.state != entryFinished || e.awaitedByBridge {
 			return false
 		}
 	}
 	return true
 }
 
-// tick cancels operations that have exceeded their deadline, and removes expired results and tombstones.
-func (l *operationLedger) tick(now time.Time) {
-	for _, e := range append([]*ledgerEntry(nil), l.activeEntries...) {
+// tick enforces the deadlines of operations, results and tombstones.
+func (l *operationLedger) tick(now time.Time, isConnected bool) {
+	l.removeExpired(now)
+	for i := range l.lanes {
+		lane := &l.lanes[i]
+		l.enforceDeadlines(now, lane)
+		l.evictUnclaimed(now, lane, isConnected)
+		l.startWaitingOperations(now, lane)
+	}
+}
+
+// enforceDeadlines stops the operations that have exceeded their deadline.
+func (l *operationLedger) enforceDeadlines(now time.Time, lane *ledgerLane) {
+	for _, e := range slices.Clone(lane.activeEntries) {
 		switch {
 		case now.Before(e.deadline):
 		case e.state == entryWaiting:
@@ -421,12 +423,16 @@ func (l *operationLedger) tick(now time.Time) {
 			l.requestCancel(e, "the deadline was exceeded")
 		}
 	}
+}
+
+// removeExpired removes the results and tombstones that no bridge can request any longer.
+func (l *operationLedger) removeExpired(now time.Time) {
 	if now.Sub(l.lastCleanupAt) < ledgerCleanupInterval {
 		return
 	}
 	l.lastCleanupAt = now
-	for _, e := range append([]*ledgerEntry(nil), l.finishedEntries...) {
-		if now.After(e.deadline.Add(l.cfg.Retain)) {
+	for _, e := range l.entries {
+		if e.state == entryFinished && now.After(e.deadline.Add(l.cfg.Retain)) {
 			l.remove(e)
 		}
 	}

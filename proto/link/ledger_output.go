@@ -1,16 +1,20 @@
 package link
 
 import (
+	"slices"
+
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file buffers operation output until the caller has received it, with a limit for each operation and a total
-// limit.
+// This file buffers operation output until the caller has consumed it.
+//
+// Each operation has a buffer of minOutputBufferBytes, and reserves more from its lane's budget in steps of a quarter
+// of its window. A bridge grants credit at the latest when the caller has consumed one such step. An operation with a
+// reservation therefore waits only for its own caller, and the operations that share a budget cannot deadlock.
 
 // discardOutput drops an operation's output when it can no longer be delivered in full. A read operation is canceled,
 // and its caller may retry. A mutation keeps running, and its outcome is reported as RESULT_LOST when it finishes.
-func (l *operationLedger) discardOutput(e *ledgerEntry) {
-	const reason = "the agent discarded the output to free memory"
+func (l *operationLedger) discardOutput(e *ledgerEntry, reason string) {
 	l.freeChunks(e)
 	e.sentOffset = e.endOffset
 	switch {
@@ -30,20 +34,26 @@ func (l *operationLedger) freeChunks(e *ledgerEntry) {
 		l.outputBytes -= len(c)
 	}
 	e.chunks, e.baseOffset = nil, e.endOffset
+	e.updateReservation()
 }
 
-// evictOutput discards the output of finished operations, oldest first, until n more bytes fit or none is left.
-func (l *operationLedger) evictOutput(n int) {
-	for _, requested := range []bool{false, true} {
-		for _, e := range l.finishedEntries {
-			if l.outputBytes+n <= l.cfg.Bytes {
-				return
-			}
-			if e.awaitedByBridge == requested && len(e.chunks) > 0 {
-				l.discardOutput(e)
-			}
-		}
+// creditSteps is the number of steps in which a bridge renews the credit for one window of output.
+const creditSteps = 4
+
+func (e *ledgerEntry) bufferedBytes() int { return int(e.endOffset - e.baseOffset) }
+
+func (e *ledgerEntry) stepBytes() int { return int(e.outputWindow / creditSteps) }
+
+// updateReservation adjusts the entry's reservation to its buffered output. A finished operation writes no more, so it
+// needs no whole step.
+func (e *ledgerEntry) updateReservation() {
+	bytes := max(e.bufferedBytes()-minOutputBufferBytes, 0)
+	if e.state == entryRunning {
+		steps := (bytes + e.stepBytes() - 1) / e.stepBytes()
+		bytes = steps * e.stepBytes()
 	}
+	e.lane.reservedBytes += bytes - e.reservedBytes
+	e.reservedBytes = bytes
 }
 
 // outputCapacity returns how many bytes an operation may write, given its credit and the available buffer space.
@@ -56,20 +66,12 @@ func (l *operationLedger) outputCapacity(id string) int {
 		// The output will be discarded, so the operation need not block.
 		return maxChunkBytes
 	}
-	buffered := e.endOffset - e.baseOffset
-	allowed := uint64(0)
-	if e.creditLimit > e.endOffset && buffered < e.outputWindow {
-		allowed = min(e.creditLimit-e.endOffset, e.outputWindow-buffered)
-	}
-	l.evictOutput(int(allowed))
-	if l.outputBytes+int(allowed) > l.cfg.Bytes {
-		maxBytes := uint64(max(l.cfg.Bytes-l.outputBytes, 0))
-		if buffered < minOutputBufferBytes {
-			maxBytes = max(maxBytes, minOutputBufferBytes-buffered)
-		}
-		allowed = min(allowed, maxBytes)
-	}
-	return int(allowed)
+
+	freeSteps := max(l.cfg.Bytes-e.lane.reservedBytes, 0) / e.stepBytes()
+	bufferBytes := min(minOutputBufferBytes+e.reservedBytes+freeSteps*e.stepBytes(), int(e.outputWindow))
+	space := max(bufferBytes-e.bufferedBytes(), 0)
+	credit := e.creditLimit - min(e.creditLimit, e.endOffset)
+	return int(min(uint64(space), credit))
 }
 
 func (l *operationLedger) appendOutput(id string, data []byte) {
@@ -83,6 +85,7 @@ func (l *operationLedger) appendOutput(id string, data []byte) {
 		return
 	}
 	l.outputBytes += len(data)
+	e.updateReservation()
 	if n := len(e.chunks); n > 0 && len(e.chunks[n-1])+len(data) <= minOutputBufferBytes {
 		// Appending is safe, because frames that were already returned refer only to the earlier part of the chunk.
 		e.chunks[n-1] = append(e.chunks[n-1], data...)
@@ -103,11 +106,16 @@ func (l *operationLedger) trimOutput(e *ledgerEntry) {
 		return
 	}
 	consumed := min(e.creditLimit-e.outputWindow, e.sentOffset)
-	for len(e.chunks) > 0 && e.baseOffset+uint64(len(e.chunks[0])) <= consumed {
-		e.baseOffset += uint64(len(e.chunks[0]))
-		l.outputBytes -= len(e.chunks[0])
-		e.chunks = e.chunks[1:]
+	for e.baseOffset < consumed {
+		n := int(min(consumed-e.baseOffset, uint64(len(e.chunks[0]))))
+		e.baseOffset += uint64(n)
+		l.outputBytes -= n
+		e.chunks[0] = e.chunks[0][n:]
+		if len(e.chunks[0]) == 0 {
+			e.chunks = slices.Delete(e.chunks, 0, 1)
+		}
 	}
+	e.updateReservation()
 }
 
 // scheduleSend adds an entry to the send queue if it may have something to send.
@@ -115,7 +123,7 @@ func (l *operationLedger) scheduleSend(e *ledgerEntry) {
 	if !e.inSendQueue && !e.removed && e.awaitedByBridge && !e.abandonedByCaller && (e.sentOffset < e.endOffset &&
 		e.sentOffset < e.creditLimit || l.canSendOutcome(e)) {
 		e.inSendQueue = true
-		l.sendQueue.push(e)
+		e.lane.sendQueue.push(e)
 	}
 }
 
@@ -126,9 +134,30 @@ func (l *operationLedger) canSendOutcome(e *ledgerEntry) bool {
 		!e.isMutation)
 }
 
+// mayHaveFrame reports whether nextFrame may return a frame.
+func (l *operationLedger) mayHaveFrame() bool {
+	for i := range l.lanes {
+		if l.lanes[i].sendQueue.len() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// nextFrame returns the next frame of the next lane that has one, or nil.
 func (l *operationLedger) nextFrame() *linkv1.OperationUp {
+	for range laneCount {
+		l.lastSentLane = (l.lastSentLane + 1) % laneCount
+		if frame := l.nextFrameOf(&l.lanes[l.lastSentLane]); frame != nil {
+			return frame
+		}
+	}
+	return nil
+}
+
+func (l *operationLedger) nextFrameOf(lane *ledgerLane) *linkv1.OperationUp {
 	for {
-		e, ok := l.sendQueue.pop()
+		e, ok := lane.sendQueue.pop()
 		if !ok {
 			return nil
 		}

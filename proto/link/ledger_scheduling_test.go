@@ -117,7 +117,7 @@ func TestLedger_KeepsTombstoneUntilLatestDeadline(t *testing.T) {
 		ledger := newLedger(cfg, func(Action) {})
 		for _, deadline := range deadlines {
 			ledger.start(startTime, "id", &linkv1.Start{Mutation: true, DeadlineMs: toMilliseconds(deadline)}, true)
-			ledger.releaseResult("id")
+			ledger.releaseResult(startTime, "id")
 		}
 		if got := ledger.tombstones["id"].expiresAt.Sub(startTime); got != time.Hour+retention {
 			t.Errorf("deadlines %v: the tombstone expires after %s, want %s", deadlines, got, time.Hour+retention)

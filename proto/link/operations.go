@@ -9,6 +9,8 @@ import (
 )
 
 // OperationsConfig limits the operations of one bridge. Fields left at zero use the defaults shown in parentheses.
+//
+// Reads may use only a part of Open and Each (see MaxReads).
 type OperationsConfig struct {
 	// Open (4,096) limits the number of open operations.
 	Open int
@@ -33,6 +35,9 @@ func (c *OperationsConfig) applyDefaults() {
 	setDefault(&c.Grace, 5*time.Second)
 	setDefault(&c.Gone, 30*time.Second)
 }
+
+// MaxReads returns how many of a limited number of operations may be reads. The last quarter is left for changes.
+func MaxReads(maxOperations int) int { return maxOperations - maxOperations/4 }
 
 // maxReadAttempts limits how many times a read operation is run. A read is repeated if the agent loses its result
 // before any output was delivered.
@@ -147,12 +152,16 @@ func NewOperations(cfg OperationsConfig) (*Operations, error) {
 
 // Submit adds an operation. It returns ErrFull, ErrAccountFull or ErrDuplicate if the operation is not accepted.
 func (o *Operations) Submit(now time.Time, r Request) error {
+	maxOpen, maxPerAccount := o.cfg.Open, o.cfg.Each
+	if !isChange(r.Mutation, r.Operation) {
+		maxOpen, maxPerAccount = MaxReads(maxOpen), MaxReads(maxPerAccount)
+	}
 	switch {
 	case o.byID[r.ID] != nil || o.byWireID[r.ID] != nil:
 		return ErrDuplicate
-	case len(o.byID) >= o.cfg.Open:
+	case len(o.byID) >= maxOpen:
 		return ErrFull
-	case o.countByAccount[r.Account] >= o.cfg.Each:
+	case o.countByAccount[r.Account] >= maxPerAccount:
 		return ErrAccountFull
 	}
 	o.countByAccount[r.Account]++
@@ -203,10 +212,20 @@ func (o *Operations) Consumed(id string, bytes int) {
 		return
 	}
 	op.consumedBytes = min(op.consumedBytes+uint64(bytes), op.receivedBytes)
-	// Grant credit in quarters of the window, to avoid a frame for every chunk.
-	if op.startSent && op.consumedBytes+uint64(o.cfg.Window)-op.grantedBytes >= uint64(o.cfg.Window)/4 {
+	if op.startSent && o.isCreditDue(op) {
 		o.enqueue(op.session, queuedFrame{kind: frameCredit, op: op, wireID: op.wireID})
 	}
+}
+
+// isCreditDue reports whether an operation needs more credit. Credit is granted in steps, to avoid a frame for every
+// chunk. A read also gets credit when its caller has consumed all output, because other callers may have filled the
+// agent's budget. A mutation does not, so that the agent keeps its output for a bridge that takes over a rollout.
+func (o *Operations) isCreditDue(op *openOperation) bool {
+	credit := op.consumedBytes + uint64(o.cfg.Window) - op.grantedBytes
+	if credit >= uint64(o.cfg.Window)/creditSteps {
+		return true
+	}
+	return !op.Mutation && op.consumedBytes == op.receivedBytes && credit >= minOutputBufferBytes
 }
 
 // belongsTo reports whether the operation was sent to s or to another session of the same agent process.

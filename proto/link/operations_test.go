@@ -80,34 +80,13 @@ func TestLedger_SendsOutputInChunksWithinCredit(t *testing.T) {
 	}
 	a.ReceivedOperation(now,
 		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: 1000}})
-	if n := a.OutputCapacity("r1"); n != 0 {
-		// A chunk is retained until the caller has consumed all of it.
+	if n := a.OutputCapacity("r1"); n != 1000 {
 		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.ReceivedOperation(now,
 		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: maxChunkBytes}})
 	if n := a.OutputCapacity("r1"); n < maxChunkBytes {
 		t.Fatalf("OutputRoom = %d", n)
-	}
-}
-
-func TestLedger_EvictsFinishedOutputFirst(t *testing.T) {
-	a, now := newConnectedAgent(t, LedgerConfig{Bytes: 200 << 10})
-	for _, id := range []string{"m1", "m2", "r3"} {
-		a.ReceivedOperation(now, newStartFrame(id, id[0] == 'm', 0, 150<<10))
-	}
-	a.Output("m1", make([]byte, 150<<10))
-	a.Finish(now, "m1", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
-	if n := a.OutputCapacity("m2"); n != 150<<10 {
-		t.Fatalf("OutputRoom = %d", n)
-	}
-	a.Output("m2", make([]byte, 150<<10))
-	if n := a.OutputCapacity("r3"); n != minOutputBufferBytes {
-		t.Fatalf("the third has room for %d bytes; the least is %d", n, minOutputBufferBytes)
-	}
-	_, outcomes := drainOperationFrames(a)
-	if len(outcomes) != 1 || outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
-		t.Fatalf("outcome of the mutation whose output was dropped: %v", outcomes)
 	}
 }
 
@@ -280,7 +259,7 @@ func TestOperations_LimitsAndSpreadsLoad(t *testing.T) {
 	}
 	for _, id := range []string{"a", "b", "c", "d"} {
 		if err := o.Submit(now, Request{ID: id, Account: "prod", Operation: &linkv1.Operation{},
-			Deadline: now.Add(time.Minute), Spread: true}); err != nil {
+			Mutation: true, Deadline: now.Add(time.Minute), Spread: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -151,9 +151,8 @@ func (s *simulation) checkLimits() {
 		if sum != n.core.outboxBytes {
 			s.fail("%s: its outboxes have %d bytes and it counts %d", n.name, sum, n.core.outboxBytes)
 		}
-		if l := &n.core.operations; l.runningCount > l.cfg.Running+len(n.core.accounts) ||
-			l.resultCount > l.cfg.Results || len(l.finishedEntries) > 5*l.cfg.Results || l.outputBytes < 0 {
-			s.fail("%s: %d operations run, %d results, %d bytes", n.name, l.runningCount, len(l.finishedEntries), l.outputBytes)
+		if err := checkLedgerBounds(&n.core.operations, len(n.core.accounts)); err != nil {
+			s.fail("%s: %v", n.name, err)
 		}
 	}
 	for _, b := range s.bridges {

@@ -79,6 +79,9 @@ func (c *Client) DisableRequestTimeout() { c.noRequestTimeout = true }
 // because its caller cannot tell which request failed, and must not repeat the change.
 func (c *Client) EnableReadRetries() { c.transport.RetryReads = true }
 
+// MarkAsRead makes later requests leave a part of the concurrency limit to changes.
+func (c *Client) MarkAsRead() { c.transport.IsRead = true }
+
 // EnableDryRun makes all later mutating requests server-side dry runs.
 func (c *Client) EnableDryRun() { c.transport.DryRun = true }
 

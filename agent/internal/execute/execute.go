@@ -158,7 +158,9 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	if !isShortRead(op) {
 		r.DisableRequestTimeout()
 	}
-	if !isReadOnly(op) {
+	if isReadOnly(op) {
+		r.MarkAsRead()
+	} else {
 		r.EnableReadRetries()
 	}
 	err = r.dispatch(op)

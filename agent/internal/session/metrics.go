@@ -202,7 +202,7 @@ func (s *Session) Collectors() []prometheus.Collector {
 			func(active, _, _ int) int { return active }),
 		ledger("ledger_results", "Operation results that the bridge has not acknowledged. The limit is 1,024.",
 			func(_, results, _ int) int { return results }),
-		ledger("ledger_bytes", "Bytes of operation output retained for the bridge. The limit is 64 MiB.",
+		ledger("ledger_bytes", "Bytes of operation output retained for the bridge.",
 			func(_, _, bytes int) int { return bytes }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "fairlead_agent_outbox_bytes", Help: "Bytes of cache changes that the bridge has not acknowledged, across all accounts.",

@@ -14,7 +14,8 @@ import (
 const DefaultConcurrencyLimit = 100
 
 // ConcurrencyLimiter limits concurrent requests and admits them in arrival order. It lowers the limit while the API
-// server responds with 429.
+// server responds with 429. The requests of read operations leave a quarter of the limit to changes, because the
+// response to a log request can take any time.
 type ConcurrencyLimiter struct {
 	mu        sync.Mutex
 	maxWindow int
@@ -28,16 +29,25 @@ type ConcurrencyLimiter struct {
 	paused bool
 	// throttlingLoggedAt is when throttling was last logged.
 	throttlingLoggedAt time.Time
-	inFlightCount      int
-	lastSeq            uint64
-	queue              []*queuedRequest // The queue is sorted by seq, which is the arrival order.
+	// readCount counts those requests in flight that belong to read operations.
+	inFlightCount, readCount int
+	lastSeq                  uint64
+	queue                    []*queuedRequest // The queue is sorted by seq, which is the arrival order.
 	// jitter returns a random duration below its argument. Tests replace it with a seeded function.
 	jitter func(time.Duration) time.Duration
 }
 
+// ticket identifies a request in a ConcurrencyLimiter.
+type ticket struct {
+	// seq is the request's position in the arrival order.
+	seq    uint64
+	isRead bool
+}
+
 // queuedRequest is a request that waits for a slot in a ConcurrencyLimiter.
 type queuedRequest struct {
-	seq   uint64
+	ticket
+
 	ready chan struct{}
 }
 
@@ -78,26 +88,26 @@ func (g *ConcurrencyLimiter) SetLimit(limit int) {
 	g.admitLocked()
 }
 
-// acquire waits for a slot and returns the request's position in the arrival order. On success, the caller must call
-// release.
-func (g *ConcurrencyLimiter) acquire(ctx context.Context) (seq uint64, err error) {
+// acquire waits for a slot. On success, the caller must call release.
+func (g *ConcurrencyLimiter) acquire(ctx context.Context, isRead bool) (ticket, error) {
 	g.mu.Lock()
 	g.lastSeq++
-	seq = g.lastSeq
-	if !g.paused && g.inFlightCount < int(g.window) && len(g.queue) == 0 {
-		g.inFlightCount++
+	t := ticket{seq: g.lastSeq, isRead: isRead}
+	if len(g.queue) == 0 && g.tryAdmitLocked(t) {
 		g.mu.Unlock()
-		return seq, nil
+		return t, nil
 	}
-	return seq, g.waitAndUnlock(ctx, seq)
+	return t, g.waitAndUnlock(ctx, t)
 }
 
 // waitAndUnlock queues the request and waits until it is admitted. The caller must hold g.mu, which waitAndUnlock
 // releases.
-func (g *ConcurrencyLimiter) waitAndUnlock(ctx context.Context, seq uint64) error {
-	w := &queuedRequest{seq: seq, ready: make(chan struct{})}
-	i, _ := slices.BinarySearchFunc(g.queue, seq, func(w *queuedRequest, n uint64) int { return cmp.Compare(w.seq, n) })
+func (g *ConcurrencyLimiter) waitAndUnlock(ctx context.Context, t ticket) error {
+	w := &queuedRequest{ticket: t, ready: make(chan struct{})}
+	i, _ := slices.BinarySearchFunc(g.queue, t.seq,
+		func(w *queuedRequest, seq uint64) int { return cmp.Compare(w.seq, seq) })
 	g.queue = slices.Insert(g.queue, i, w)
+	g.admitLocked()
 	g.mu.Unlock()
 	select {
 	case <-w.ready:
@@ -109,18 +119,25 @@ func (g *ConcurrencyLimiter) waitAndUnlock(ctx context.Context, seq uint64) erro
 	if i := slices.Index(g.queue, w); i >= 0 {
 		g.queue = slices.Delete(g.queue, i, i+1)
 	} else {
-		g.inFlightCount-- // The request was admitted just as ctx was canceled, so release its slot.
+		g.freeSlotLocked(t) // The request was admitted just as ctx was canceled, so release its slot.
 		g.admitLocked()
 	}
 	return context.Cause(ctx)
 }
 
 // release frees a slot and admits the next request.
-func (g *ConcurrencyLimiter) release() {
+func (g *ConcurrencyLimiter) release(t ticket) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.inFlightCount--
+	g.freeSlotLocked(t)
 	g.admitLocked()
+}
+
+func (g *ConcurrencyLimiter) freeSlotLocked(t ticket) {
+	g.inFlightCount--
+	if t.isRead {
+		g.readCount--
+	}
 }
 
 // recordAccepted raises the concurrency limit after the API server accepted a request with the given latency.
@@ -134,17 +151,17 @@ func (g *ConcurrencyLimiter) recordAccepted(latency time.Duration) {
 
 // requeue handles a 429 response. It lowers the concurrency limit and pauses all admissions. It then waits for a slot
 // at the request's original position in the queue. On error, the caller no longer holds a slot.
-func (g *ConcurrencyLimiter) requeue(ctx context.Context, seq uint64, pause time.Duration) error {
+func (g *ConcurrencyLimiter) requeue(ctx context.Context, t ticket, pause time.Duration) error {
 	g.mu.Lock()
 	if time.Since(g.windowReducedAt) > minWindowReductionInterval {
 		g.window, g.windowReducedAt = max(g.minWindow, min(g.window, float64(g.inFlightCount))/2), time.Now()
 	}
-	g.inFlightCount--
+	g.freeSlotLocked(t)
 	if !g.paused {
 		g.paused = true
 		time.AfterFunc(pause, g.resume)
 	}
-	return g.waitAndUnlock(ctx, seq)
+	return g.waitAndUnlock(ctx, t)
 }
 
 // shouldLogThrottling reports whether to log a 429. It returns true at most once a minute.
@@ -167,9 +184,27 @@ func (g *ConcurrencyLimiter) resume() {
 
 // admitLocked admits queued requests while slots are free. The caller must hold g.mu.
 func (g *ConcurrencyLimiter) admitLocked() {
-	for !g.paused && g.inFlightCount < int(g.window) && len(g.queue) > 0 {
-		close(g.queue[0].ready)
-		g.queue = slices.Delete(g.queue, 0, 1)
-		g.inFlightCount++
+	g.queue = slices.DeleteFunc(g.queue, func(w *queuedRequest) bool {
+		if !g.tryAdmitLocked(w.ticket) {
+			return false
+		}
+		close(w.ready)
+		return true
+	})
+}
+
+// tryAdmitLocked takes a slot for a request, and reports whether one was free. The caller must hold g.mu.
+func (g *ConcurrencyLimiter) tryAdmitLocked(t ticket) bool {
+	if g.paused || g.inFlightCount >= int(g.window) {
+		return false
 	}
+	if t.isRead {
+		maxReads := max(int(g.window)*3/4, 1)
+		if g.readCount >= maxReads {
+			return false
+		}
+		g.readCount++
+	}
+	g.inFlightCount++
+	return true
 }

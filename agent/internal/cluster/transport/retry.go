@@ -28,7 +28,7 @@ const (
 
 // roundTripWithRetry waits for a slot in the ConcurrencyLimiter, sends req, and retries on 429.
 func (t *Transport) roundTripWithRetry(req *http.Request) (*http.Response, error) {
-	seq, err := t.ConcurrencyLimiter.acquire(req.Context())
+	slot, err := t.ConcurrencyLimiter.acquire(req.Context(), t.IsRead)
 	if err != nil {
 		return nil, err
 	}
@@ -36,32 +36,32 @@ func (t *Transport) roundTripWithRetry(req *http.Request) (*http.Response, error
 		sentAt := time.Now()
 		resp, err := t.Next.RoundTrip(req)
 		if err != nil {
-			t.ConcurrencyLimiter.release()
+			t.ConcurrencyLimiter.release(slot)
 			return nil, err
 		}
 		pause, throttled := throttleDelay(resp, t.ConcurrencyLimiter.jitter)
 		if !throttled {
 			t.ConcurrencyLimiter.recordAccepted(time.Since(sentAt))
-			t.ConcurrencyLimiter.release()
+			t.ConcurrencyLimiter.release(slot)
 			return resp, nil
 		}
 		if t.ConcurrencyLimiter.shouldLogThrottling() {
 			slog.Warn("API server is throttling requests; operations are waiting to retry", "server", req.URL.Host)
 		}
 		if time.Since(start)+pause > throttleRetryTimeout || req.Body != nil && req.GetBody == nil {
-			t.ConcurrencyLimiter.release()
+			t.ConcurrencyLimiter.release(slot)
 			resp.Header.Del("Retry-After") // Prevent client-go from starting its own retries.
 			return resp, nil
 		}
 		// Drain the body so that the connection can be reused. An error only prevents the reuse.
 		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes)
 		_ = resp.Body.Close()
-		if err := t.ConcurrencyLimiter.requeue(req.Context(), seq, pause); err != nil {
+		if err := t.ConcurrencyLimiter.requeue(req.Context(), slot, pause); err != nil {
 			return nil, err
 		}
 		if req.GetBody != nil {
 			if req.Body, err = req.GetBody(); err != nil {
-				t.ConcurrencyLimiter.release()
+				t.ConcurrencyLimiter.release(slot)
 				return nil, err
 			}
 		}

@@ -32,6 +32,8 @@ type Transport struct {
 	CreatedCount *atomic.Uint32
 	// DryRun makes every mutating request a server-side dry run.
 	DryRun bool
+	// IsRead is true if the requests belong to a read operation, and must leave room for changes.
+	IsRead bool
 	// RetryReads repeats a GET request after a server error.
 	RetryReads bool
 	// headers and userAgentSuffix are added to every request; see SetCaller. The start of the user agent must not

@@ -61,8 +61,8 @@ Use ~accounts.policies~ to set the log level, limits, health settings and life c
 | ~accounts~ | | Required. Account name patterns, with ~*~ as a wildcard. |
 | ~logLevel~ | the agent's level | The agent's log level for the account: ~debug~, ~info~, ~warn~ or ~error~. |
 | ~limits.requestsPerSecond~, ~.requestBurst~ | 1000, 2000 | Rate limit and burst for API server requests made by operations. The burst defaults to twice the rate. |
-| ~limits.maxConcurrentRequests~ | 100 | Maximum number of concurrent API server requests made by operations. |
-| ~limits.maxConcurrentOperations~ | 64 | Maximum number of concurrent operations. Additional operations are queued. |
+| ~limits.maxConcurrentRequests~ | 100 | Maximum number of concurrent API server requests made by operations. Reads use at most three quarters of them. |
+| ~limits.maxConcurrentOperations~ | 64 | Maximum number of concurrent changes, and separately of log reads and of other reads. Additional operations are queued. |
 | ~limits.inventoryRequestsPerSecond~, ~.inventoryRequestBurst~ | 40, 80 | Rate limit and burst for list and watch requests. |
 | ~health.failAfter~ | the top-level ~health.failAfter~ | How long a definite cause may last before the stage [fails](../guides/deploy.md#fail-early). ~0s~ means never. |
 | ~health.logLines~ | 0 | Number of [container log lines](health-rules.md#log-lines) that a stage shows, up to 50. |

@@ -41,10 +41,11 @@ type Relay struct {
 	AgentCapability link.Capability
 
 	stream *Stream
-	// These fields are guarded by Router.mu.
-	peerQueue      []RelayMessage
-	peerQueueBytes int
-	closeErr       error
+	// These fields are guarded by Router.mu. The frames of reads wait in readQueue until changeQueue, which has all
+	// other messages, is empty.
+	changeQueue, readQueue []RelayMessage
+	peerQueueBytes         int
+	closeErr               error
 }
 
 // RelayMessage is a message for the peer bridge, with one of its two fields set. Frame is a frame from the agent.
@@ -87,7 +88,7 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 		// The frame was in transit when the session ended. Send an operation back, because the peer would otherwise
 		// have to assume that the agent started it.
 		if start != nil {
-			rl.pushLocked(RelayMessage{ReturnedOperationID: id})
+			rl.pushLocked(&rl.changeQueue, RelayMessage{ReturnedOperationID: id})
 		}
 		return nil
 	case rl.closeErr != nil:
@@ -99,7 +100,7 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 	case start != nil && s.draining:
 		// Send the operation back to the peer, because the session is draining. The peer retries the operation with the
 		// same ID after the agent reconnects. The relay stays open for operations that are already running.
-		rl.pushLocked(RelayMessage{ReturnedOperationID: id})
+		rl.pushLocked(&rl.changeQueue, RelayMessage{ReturnedOperationID: id})
 		return nil
 	case start != nil:
 		if !r.operationTracker.Serves(s.sessionID, start.GetAccount()) {
@@ -131,11 +132,15 @@ func (rl *Relay) NextMessage() (*RelayMessage, error) {
 	r := rl.stream.router
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(rl.peerQueue) == 0 {
+	queue := &rl.changeQueue
+	if len(*queue) == 0 {
+		queue = &rl.readQueue
+	}
+	if len(*queue) == 0 {
 		return nil, rl.closeErr
 	}
-	next := rl.peerQueue[0]
-	rl.peerQueue = rl.peerQueue[1:]
+	next := (*queue)[0]
+	*queue = (*queue)[1:]
 	rl.peerQueueBytes -= len(next.Frame.GetOutput().GetData())
 	return &next, nil
 }
@@ -162,10 +167,10 @@ func (rl *Relay) closeLocked(reason error) {
 }
 
 // pushLocked queues a message for the peer bridge. Router.mu must be held.
-func (rl *Relay) pushLocked(next RelayMessage) {
-	rl.peerQueue = append(rl.peerQueue, next)
+func (rl *Relay) pushLocked(queue *[]RelayMessage, next RelayMessage) {
+	*queue = append(*queue, next)
 	if rl.peerQueueBytes += len(next.Frame.GetOutput().GetData()); rl.peerQueueBytes > maxRelayOutputBytes {
-		rl.peerQueue, rl.peerQueueBytes = nil, 0
+		rl.changeQueue, rl.readQueue, rl.peerQueueBytes = nil, nil, 0
 		rl.closeLocked(ErrSlowPeer)
 	}
 	wake.Notify(rl.MessageReady)
@@ -181,9 +186,14 @@ func (s *Stream) forwardToRelay(frame *linkv1.OperationUp) bool {
 	if op.writes != nil && frame.GetOutcome() != nil {
 		op.writes.Add(1)
 	}
-	if op.relay != nil {
-		op.relay.pushLocked(RelayMessage{Frame: frame})
+	if op.relay == nil {
+		return true
 	}
+	queue := &op.relay.readQueue
+	if op.writes != nil {
+		queue = &op.relay.changeQueue
+	}
+	op.relay.pushLocked(queue, RelayMessage{Frame: frame})
 	return true
 }
 

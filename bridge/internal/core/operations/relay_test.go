@@ -213,3 +213,21 @@ func TestRelay_ForgetsOnlyExpiredOperationsOfLostPeers(t *testing.T) {
 		}
 	})
 }
+
+func TestRelay_ForwardsChangeAheadOfReads(t *testing.T) {
+	_, agent, relay := openRelay(t)
+	read := newStartFrame("read", "a")
+	read.GetStart().Mutation = false
+	must.NoError(t, relay.HandleFrame(read))
+	must.NoError(t, relay.HandleFrame(newStartFrame("change", "a")))
+	agent.sendOutput("read", 0, []byte("log"))
+	agent.sendOutput("change", 0, []byte("manifest"))
+
+	for _, want := range []string{"change", "read"} {
+		message, err := relay.NextMessage()
+		must.NoError(t, err)
+		if got := message.Frame.GetId(); got != want {
+			t.Errorf("forwarded a frame of %q, want %q", got, want)
+		}
+	}
+}

@@ -56,6 +56,15 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	if err != nil {
 		return commandResult{op: op, err: err}
 	}
+	if !mutation {
+		select {
+		case s.readSlots <- struct{}{}:
+			defer func() { <-s.readSlots }()
+		default:
+			return commandResult{op: op, err: &notStartedError{fmt.Errorf(
+				"the command was not started because %d reads are already running", cap(s.readSlots))}}
+		}
+	}
 	timeout, loadTimeout := operationTimeout(m, mutation), accountLoadTimeout
 	switch {
 	case isNamespaceList(op):

@@ -246,3 +246,21 @@ func TestServer_StartsNothingWithoutOperationSlot(t *testing.T) {
 		t.Errorf("got %+v, want the code resource_exhausted before any frame", f)
 	}
 }
+
+func TestServer_RunsChangeWithoutReadSlot(t *testing.T) {
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+	s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
+	s.readSlots = nil
+	server := httptest.NewServer(s.Handler())
+	defer server.Close()
+	e.url, e.client = server.URL, server.Client()
+
+	read := e.execute(map[string]any{"account": "a", "arguments": []string{"-o", "json", "get", "pod", "web"}})
+	if !strings.Contains(read.stderr, "reads are already running") || read.exit != "code=1 killed=true" {
+		t.Errorf("a read: got %+v, want a rejection that Clouddriver retries", read)
+	}
+	change := e.execute(map[string]any{"account": "a", "arguments": []string{"delete", "pod/web"}})
+	if !strings.Contains(change.stderr, `account "a" is not known`) {
+		t.Errorf("a change: got %+v, want it to reach the lookup of its account", change)
+	}
+}

@@ -29,6 +29,7 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 const (
@@ -118,6 +119,7 @@ type Server struct {
 	reports          reportTracker
 	silence          silenceTracker
 	operationSlots   chan struct{} // semaphore with one slot for each operation
+	readSlots        chan struct{} // semaphore for the operations that are reads
 	pollAdmissions   chan struct{} // semaphore with one slot for each waiting or running poll
 	pollSlots        chan struct{} // semaphore with one slot for each running poll
 	failingPollSlots chan struct{} // the same for accounts whose polls fail
@@ -144,6 +146,7 @@ func New(opts Options) (*Server, error) {
 		selector:         emptySelector{},
 		callTracker:      opts.CallTracker,
 		operationSlots:   make(chan struct{}, maxConcurrentOperations),
+		readSlots:        make(chan struct{}, link.MaxReads(maxConcurrentOperations)),
 		failingPollSlots: make(chan struct{}, maxConcurrentFailingPolls),
 		pollAdmissions:   make(chan struct{}, maxAdmittedPolls),
 		pollSlots:        make(chan struct{}, maxConcurrentPolls),
