@@ -1104,7 +1104,7 @@ type Account struct {
 	ServerVersion string                 `protobuf:"bytes,5,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
 	Problem       string                 `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The kinds whose rows are in sync with the cluster, and the kinds that are not in sync yet.
+	// The kinds whose rows are in sync with the cluster, and the kinds that are still being listed or compared.
 	KindsLive    []string `protobuf:"bytes,8,rep,name=kinds_live,json=kindsLive,proto3" json:"kinds_live,omitempty"`
 	KindsPending []string `protobuf:"bytes,9,rep,name=kinds_pending,json=kindsPending,proto3" json:"kinds_pending,omitempty"`
 	Namespaces   uint32   `protobuf:"varint,10,opt,name=namespaces,proto3" json:"namespaces,omitempty"`
@@ -1121,6 +1121,7 @@ type Account struct {
 	//   disconnected  no agent serves the account, and operations fail
 	//   degraded      the account has another problem, such as rejected credentials
 	//   paused        the account was paused, released or deactivated
+	//   syncing       operations work, but the cache is not known to be complete
 	//   frozen        a freeze rejects changes
 	//   healthy
 	Health string `protobuf:"bytes,15,opt,name=health,proto3" json:"health,omitempty"`

@@ -532,7 +532,8 @@ func (x *AccountsView_GroupSummary) GetMembers() []string {
 type AccountsView_Notice struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// Why the cached resources may be outdated: Disconnected, Paused or Degraded. Empty if they are current.
+	// Why the cached resources may be outdated: Disconnected, Paused, Degraded or KindsPending. Empty if they are
+	// current.
 	StaleCode string `protobuf:"bytes,2,opt,name=stale_code,json=staleCode,proto3" json:"stale_code,omitempty"`
 	// Since when. Unset if that is unknown.
 	StaleSince *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=stale_since,json=staleSince,proto3" json:"stale_since,omitempty"`

@@ -91,7 +91,7 @@ func (x Problem_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Type.Descriptor instead.
 func (Problem_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27, 0}
 }
 
 type DryRunResult_State int32
@@ -153,7 +153,7 @@ func (x DryRunResult_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DryRunResult_State.Descriptor instead.
 func (DryRunResult_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45, 0}
 }
 
 type Close_Code int32
@@ -220,7 +220,7 @@ func (x Close_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Close_Code.Descriptor instead.
 func (Close_Code) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48, 0}
 }
 
 type Outcome_State int32
@@ -283,7 +283,7 @@ func (x Outcome_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_State.Descriptor instead.
 func (Outcome_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72, 0}
 }
 
 type Cause_Type int32
@@ -373,7 +373,7 @@ func (x Cause_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Cause_Type.Descriptor instead.
 func (Cause_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73, 0}
 }
 
 type Failure_Cause int32
@@ -432,7 +432,7 @@ func (x Failure_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Cause.Descriptor instead.
 func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75, 0}
 }
 
 // SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
@@ -453,6 +453,7 @@ type SessionUp struct {
 	//	*SessionUp_Relisted
 	//	*SessionUp_ProblemReport
 	//	*SessionUp_HandoverCheckResult
+	//	*SessionUp_SyncProgress
 	Frame         isSessionUp_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -603,6 +604,15 @@ func (x *SessionUp) GetHandoverCheckResult() *HandoverCheckResult {
 	return nil
 }
 
+func (x *SessionUp) GetSyncProgress() *SyncProgress {
+	if x != nil {
+		if x, ok := x.Frame.(*SessionUp_SyncProgress); ok {
+			return x.SyncProgress
+		}
+	}
+	return nil
+}
+
 type isSessionUp_Frame interface {
 	isSessionUp_Frame()
 }
@@ -655,6 +665,10 @@ type SessionUp_HandoverCheckResult struct {
 	HandoverCheckResult *HandoverCheckResult `protobuf:"bytes,12,opt,name=handover_check_result,json=handoverCheckResult,proto3,oneof"`
 }
 
+type SessionUp_SyncProgress struct {
+	SyncProgress *SyncProgress `protobuf:"bytes,13,opt,name=sync_progress,json=syncProgress,proto3,oneof"`
+}
+
 func (*SessionUp_Hello) isSessionUp_Frame() {}
 
 func (*SessionUp_Accounts) isSessionUp_Frame() {}
@@ -678,6 +692,8 @@ func (*SessionUp_Relisted) isSessionUp_Frame() {}
 func (*SessionUp_ProblemReport) isSessionUp_Frame() {}
 
 func (*SessionUp_HandoverCheckResult) isSessionUp_Frame() {}
+
+func (*SessionUp_SyncProgress) isSessionUp_Frame() {}
 
 // SessionDown is a frame from the bridge on the session stream. The first frame is Welcome or Close, preceded by a
 // Challenge if the agent requested one.
@@ -2067,6 +2083,8 @@ type Facts struct {
 	ShortSessions *ShortSessions `protobuf:"bytes,11,opt,name=short_sessions,json=shortSessions,proto3" json:"short_sessions,omitempty"`
 	// Set by the bridge.
 	BlockedChange *BlockedChange `protobuf:"bytes,12,opt,name=blocked_change,json=blockedChange,proto3" json:"blocked_change,omitempty"`
+	// Set by the bridge that caches the account. While it is unset, the cache does not count as complete.
+	PendingKinds  *PendingKinds `protobuf:"bytes,13,opt,name=pending_kinds,json=pendingKinds,proto3" json:"pending_kinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2185,6 +2203,59 @@ func (x *Facts) GetBlockedChange() *BlockedChange {
 	return nil
 }
 
+func (x *Facts) GetPendingKinds() *PendingKinds {
+	if x != nil {
+		return x.PendingKinds
+	}
+	return nil
+}
+
+// PendingKinds has the kinds that an agent should watch, but whose cached rows are not live yet.
+type PendingKinds struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted. Empty if the account is completely cached.
+	Types         []string `protobuf:"bytes,1,rep,name=types,proto3" json:"types,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PendingKinds) Reset() {
+	*x = PendingKinds{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PendingKinds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PendingKinds) ProtoMessage() {}
+
+func (x *PendingKinds) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PendingKinds.ProtoReflect.Descriptor instead.
+func (*PendingKinds) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *PendingKinds) GetTypes() []string {
+	if x != nil {
+		return x.Types
+	}
+	return nil
+}
+
 // AccessReport is the result of an agent's periodic check of an account's API server, namespaces and permissions.
 type AccessReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2210,7 +2281,7 @@ type AccessReport struct {
 
 func (x *AccessReport) Reset() {
 	*x = AccessReport{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2293,7 @@ func (x *AccessReport) String() string {
 func (*AccessReport) ProtoMessage() {}
 
 func (x *AccessReport) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2306,7 @@ func (x *AccessReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessReport.ProtoReflect.Descriptor instead.
 func (*AccessReport) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AccessReport) GetPending() bool {
@@ -2315,7 +2386,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2327,7 +2398,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2340,7 +2411,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AccessScope) GetNamespaces() []string {
@@ -2374,7 +2445,7 @@ type ShortSessions struct {
 
 func (x *ShortSessions) Reset() {
 	*x = ShortSessions{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2457,7 @@ func (x *ShortSessions) String() string {
 func (*ShortSessions) ProtoMessage() {}
 
 func (x *ShortSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2470,7 @@ func (x *ShortSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortSessions.ProtoReflect.Descriptor instead.
 func (*ShortSessions) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ShortSessions) GetCount() uint32 {
@@ -2446,7 +2517,7 @@ type BlockedChange struct {
 
 func (x *BlockedChange) Reset() {
 	*x = BlockedChange{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2529,7 @@ func (x *BlockedChange) String() string {
 func (*BlockedChange) ProtoMessage() {}
 
 func (x *BlockedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2542,7 @@ func (x *BlockedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockedChange.ProtoReflect.Descriptor instead.
 func (*BlockedChange) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BlockedChange) GetReasonCode() string {
@@ -2530,7 +2601,7 @@ type ListFailure struct {
 
 func (x *ListFailure) Reset() {
 	*x = ListFailure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2613,7 @@ func (x *ListFailure) String() string {
 func (*ListFailure) ProtoMessage() {}
 
 func (x *ListFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2626,7 @@ func (x *ListFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFailure.ProtoReflect.Descriptor instead.
 func (*ListFailure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListFailure) GetType() string {
@@ -2612,7 +2683,7 @@ type CacheProblem struct {
 
 func (x *CacheProblem) Reset() {
 	*x = CacheProblem{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2695,7 @@ func (x *CacheProblem) String() string {
 func (*CacheProblem) ProtoMessage() {}
 
 func (x *CacheProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2708,7 @@ func (x *CacheProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProblem.ProtoReflect.Descriptor instead.
 func (*CacheProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CacheProblem) GetReasonCode() string {
@@ -2669,7 +2740,7 @@ type Compared struct {
 
 func (x *Compared) Reset() {
 	*x = Compared{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2681,7 +2752,7 @@ func (x *Compared) String() string {
 func (*Compared) ProtoMessage() {}
 
 func (x *Compared) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2694,7 +2765,7 @@ func (x *Compared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Compared.ProtoReflect.Descriptor instead.
 func (*Compared) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Compared) GetAccount() string {
@@ -2725,6 +2796,69 @@ func (x *Compared) GetOpen() []*Group {
 	return nil
 }
 
+// SyncProgress replaces the list of an account's types that are still being listed or compared. An agent sends it
+// after each attach, once it knows which kinds to watch, and whenever the list changes. Agents of 0.7.0 and earlier
+// do not send it.
+type SyncProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	PendingTypes  []string               `protobuf:"bytes,3,rep,name=pending_types,json=pendingTypes,proto3" json:"pending_types,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncProgress) Reset() {
+	*x = SyncProgress{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncProgress) ProtoMessage() {}
+
+func (x *SyncProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncProgress.ProtoReflect.Descriptor instead.
+func (*SyncProgress) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *SyncProgress) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *SyncProgress) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *SyncProgress) GetPendingTypes() []string {
+	if x != nil {
+		return x.PendingTypes
+	}
+	return nil
+}
+
 // Heartbeat is sent by the agent and echoed by the bridge.
 type Heartbeat struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2738,7 +2872,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +2884,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +2897,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Heartbeat) GetNumber() uint64 {
@@ -2792,7 +2926,7 @@ type Metrics struct {
 
 func (x *Metrics) Reset() {
 	*x = Metrics{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2804,7 +2938,7 @@ func (x *Metrics) String() string {
 func (*Metrics) ProtoMessage() {}
 
 func (x *Metrics) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2817,7 +2951,7 @@ func (x *Metrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metrics.ProtoReflect.Descriptor instead.
 func (*Metrics) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Metrics) GetText() []byte {
@@ -2837,7 +2971,7 @@ type ProblemReport struct {
 
 func (x *ProblemReport) Reset() {
 	*x = ProblemReport{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +2983,7 @@ func (x *ProblemReport) String() string {
 func (*ProblemReport) ProtoMessage() {}
 
 func (x *ProblemReport) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +2996,7 @@ func (x *ProblemReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemReport.ProtoReflect.Descriptor instead.
 func (*ProblemReport) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ProblemReport) GetProblems() []*Problem {
@@ -2887,7 +3021,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2899,7 +3033,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2912,7 +3046,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Problem) GetType() Problem_Type {
@@ -2955,7 +3089,7 @@ type ServedElsewhere struct {
 
 func (x *ServedElsewhere) Reset() {
 	*x = ServedElsewhere{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3101,7 @@ func (x *ServedElsewhere) String() string {
 func (*ServedElsewhere) ProtoMessage() {}
 
 func (x *ServedElsewhere) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3114,7 @@ func (x *ServedElsewhere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedElsewhere.ProtoReflect.Descriptor instead.
 func (*ServedElsewhere) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ServedElsewhere) GetAccounts() map[string]bool {
@@ -3001,7 +3135,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3147,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3160,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Goodbye) GetReason() string {
@@ -3077,7 +3211,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3223,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3236,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Welcome) GetCapability() uint32 {
@@ -3242,7 +3376,7 @@ type AccountVerdict struct {
 
 func (x *AccountVerdict) Reset() {
 	*x = AccountVerdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3254,7 +3388,7 @@ func (x *AccountVerdict) String() string {
 func (*AccountVerdict) ProtoMessage() {}
 
 func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3267,7 +3401,7 @@ func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountVerdict.ProtoReflect.Descriptor instead.
 func (*AccountVerdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AccountVerdict) GetAccount() string {
@@ -3352,7 +3486,7 @@ type AccountSettings struct {
 
 func (x *AccountSettings) Reset() {
 	*x = AccountSettings{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3364,7 +3498,7 @@ func (x *AccountSettings) String() string {
 func (*AccountSettings) ProtoMessage() {}
 
 func (x *AccountSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3377,7 +3511,7 @@ func (x *AccountSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSettings.ProtoReflect.Descriptor instead.
 func (*AccountSettings) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AccountSettings) GetLogLevel() string {
@@ -3457,7 +3591,7 @@ type CachePolicy struct {
 
 func (x *CachePolicy) Reset() {
 	*x = CachePolicy{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3469,7 +3603,7 @@ func (x *CachePolicy) String() string {
 func (*CachePolicy) ProtoMessage() {}
 
 func (x *CachePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3482,7 +3616,7 @@ func (x *CachePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachePolicy.ProtoReflect.Descriptor instead.
 func (*CachePolicy) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CachePolicy) GetKinds() []string {
@@ -3549,7 +3683,7 @@ type Assign struct {
 
 func (x *Assign) Reset() {
 	*x = Assign{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3561,7 +3695,7 @@ func (x *Assign) String() string {
 func (*Assign) ProtoMessage() {}
 
 func (x *Assign) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3574,7 +3708,7 @@ func (x *Assign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assign.ProtoReflect.Descriptor instead.
 func (*Assign) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Assign) GetAccount() string {
@@ -3635,7 +3769,7 @@ type Assigned struct {
 
 func (x *Assigned) Reset() {
 	*x = Assigned{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3647,7 +3781,7 @@ func (x *Assigned) String() string {
 func (*Assigned) ProtoMessage() {}
 
 func (x *Assigned) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3660,7 +3794,7 @@ func (x *Assigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
 func (*Assigned) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Assigned) GetAccount() string {
@@ -3702,7 +3836,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3714,7 +3848,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3727,7 +3861,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Withdraw) GetAccount() string {
@@ -3752,7 +3886,7 @@ type Attached struct {
 
 func (x *Attached) Reset() {
 	*x = Attached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3764,7 +3898,7 @@ func (x *Attached) String() string {
 func (*Attached) ProtoMessage() {}
 
 func (x *Attached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3777,7 +3911,7 @@ func (x *Attached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attached.ProtoReflect.Descriptor instead.
 func (*Attached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Attached) GetAccount() string {
@@ -3815,7 +3949,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3827,7 +3961,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3840,7 +3974,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Survey) GetAccount() string {
@@ -3881,7 +4015,7 @@ type Relist struct {
 
 func (x *Relist) Reset() {
 	*x = Relist{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +4027,7 @@ func (x *Relist) String() string {
 func (*Relist) ProtoMessage() {}
 
 func (x *Relist) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +4040,7 @@ func (x *Relist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relist.ProtoReflect.Descriptor instead.
 func (*Relist) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Relist) GetAccount() string {
@@ -3954,7 +4088,7 @@ type Relisted struct {
 
 func (x *Relisted) Reset() {
 	*x = Relisted{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3966,7 +4100,7 @@ func (x *Relisted) String() string {
 func (*Relisted) ProtoMessage() {}
 
 func (x *Relisted) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3979,7 +4113,7 @@ func (x *Relisted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relisted.ProtoReflect.Descriptor instead.
 func (*Relisted) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Relisted) GetAccount() string {
@@ -4039,7 +4173,7 @@ type HandoverCheck struct {
 
 func (x *HandoverCheck) Reset() {
 	*x = HandoverCheck{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4185,7 @@ func (x *HandoverCheck) String() string {
 func (*HandoverCheck) ProtoMessage() {}
 
 func (x *HandoverCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4198,7 @@ func (x *HandoverCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverCheck.ProtoReflect.Descriptor instead.
 func (*HandoverCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *HandoverCheck) GetAccount() string {
@@ -4134,7 +4268,7 @@ type HandoverCheckResult struct {
 
 func (x *HandoverCheckResult) Reset() {
 	*x = HandoverCheckResult{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4146,7 +4280,7 @@ func (x *HandoverCheckResult) String() string {
 func (*HandoverCheckResult) ProtoMessage() {}
 
 func (x *HandoverCheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4159,7 +4293,7 @@ func (x *HandoverCheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverCheckResult.ProtoReflect.Descriptor instead.
 func (*HandoverCheckResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HandoverCheckResult) GetId() uint64 {
@@ -4213,7 +4347,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4225,7 +4359,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4238,7 +4372,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Access) GetVerb() string {
@@ -4286,7 +4420,7 @@ type DeployedResource struct {
 
 func (x *DeployedResource) Reset() {
 	*x = DeployedResource{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4298,7 +4432,7 @@ func (x *DeployedResource) String() string {
 func (*DeployedResource) ProtoMessage() {}
 
 func (x *DeployedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4311,7 +4445,7 @@ func (x *DeployedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployedResource.ProtoReflect.Descriptor instead.
 func (*DeployedResource) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DeployedResource) GetGroup() string {
@@ -4381,7 +4515,7 @@ type DryRunResult struct {
 
 func (x *DryRunResult) Reset() {
 	*x = DryRunResult{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4527,7 @@ func (x *DryRunResult) String() string {
 func (*DryRunResult) ProtoMessage() {}
 
 func (x *DryRunResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4540,7 @@ func (x *DryRunResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DryRunResult.ProtoReflect.Descriptor instead.
 func (*DryRunResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DryRunResult) GetState() DryRunResult_State {
@@ -4456,7 +4590,7 @@ type Detached struct {
 
 func (x *Detached) Reset() {
 	*x = Detached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4468,7 +4602,7 @@ func (x *Detached) String() string {
 func (*Detached) ProtoMessage() {}
 
 func (x *Detached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4481,7 +4615,7 @@ func (x *Detached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detached.ProtoReflect.Descriptor instead.
 func (*Detached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Detached) GetAccount() string {
@@ -4518,7 +4652,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4530,7 +4664,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4543,7 +4677,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Drain) GetGraceMs() uint32 {
@@ -4579,7 +4713,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4591,7 +4725,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4604,7 +4738,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Close) GetCode() Close_Code {
@@ -4647,7 +4781,7 @@ type InventoryUp struct {
 
 func (x *InventoryUp) Reset() {
 	*x = InventoryUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4659,7 +4793,7 @@ func (x *InventoryUp) String() string {
 func (*InventoryUp) ProtoMessage() {}
 
 func (x *InventoryUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4672,7 +4806,7 @@ func (x *InventoryUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryUp.ProtoReflect.Descriptor instead.
 func (*InventoryUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *InventoryUp) GetAccount() string {
@@ -4762,7 +4896,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4774,7 +4908,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4787,7 +4921,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Batch) GetChanges() []*Change {
@@ -4813,7 +4947,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4825,7 +4959,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4838,7 +4972,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -4927,7 +5061,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4939,7 +5073,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4952,7 +5086,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Key) GetType() string {
@@ -4987,7 +5121,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5133,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5146,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Row) GetKey() *Key {
@@ -5040,7 +5174,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5052,7 +5186,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5065,7 +5199,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Link) GetFrom() *Key {
@@ -5093,7 +5227,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5105,7 +5239,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5118,7 +5252,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Group) GetType() string {
@@ -5148,7 +5282,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5160,7 +5294,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5173,7 +5307,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Digest) GetGroup() *Group {
@@ -5211,7 +5345,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5223,7 +5357,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5236,7 +5370,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Page) GetGroup() *Group {
@@ -5280,7 +5414,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5292,7 +5426,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5305,7 +5439,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Entry) GetKey() string {
@@ -5340,7 +5474,7 @@ type InventoryDown struct {
 
 func (x *InventoryDown) Reset() {
 	*x = InventoryDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5352,7 +5486,7 @@ func (x *InventoryDown) String() string {
 func (*InventoryDown) ProtoMessage() {}
 
 func (x *InventoryDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5365,7 +5499,7 @@ func (x *InventoryDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryDown.ProtoReflect.Descriptor instead.
 func (*InventoryDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *InventoryDown) GetFrame() isInventoryDown_Frame {
@@ -5481,7 +5615,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5493,7 +5627,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5506,7 +5640,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Ack) GetAccount() string {
@@ -5540,7 +5674,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5552,7 +5686,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5565,7 +5699,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Credit) GetBytes() uint64 {
@@ -5595,7 +5729,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5607,7 +5741,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5620,7 +5754,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Verdict) GetAccount() string {
@@ -5685,7 +5819,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5697,7 +5831,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5710,7 +5844,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Audit) GetAccount() string {
@@ -5747,7 +5881,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +5893,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5772,7 +5906,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Want) GetAccount() string {
@@ -5817,7 +5951,7 @@ type Rejected struct {
 
 func (x *Rejected) Reset() {
 	*x = Rejected{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5829,7 +5963,7 @@ func (x *Rejected) String() string {
 func (*Rejected) ProtoMessage() {}
 
 func (x *Rejected) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5842,7 +5976,7 @@ func (x *Rejected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejected.ProtoReflect.Descriptor instead.
 func (*Rejected) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Rejected) GetAccount() string {
@@ -5900,7 +6034,7 @@ type OperationDown struct {
 
 func (x *OperationDown) Reset() {
 	*x = OperationDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +6046,7 @@ func (x *OperationDown) String() string {
 func (*OperationDown) ProtoMessage() {}
 
 func (x *OperationDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +6059,7 @@ func (x *OperationDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDown.ProtoReflect.Descriptor instead.
 func (*OperationDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *OperationDown) GetId() string {
@@ -6035,7 +6169,7 @@ type Start struct {
 
 func (x *Start) Reset() {
 	*x = Start{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6181,7 @@ func (x *Start) String() string {
 func (*Start) ProtoMessage() {}
 
 func (x *Start) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6194,7 @@ func (x *Start) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Start.ProtoReflect.Descriptor instead.
 func (*Start) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Start) GetAccount() string {
@@ -6114,7 +6248,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6126,7 +6260,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6139,7 +6273,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Cancel) GetReason() string {
@@ -6157,7 +6291,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6169,7 +6303,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6182,7 +6316,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
 }
 
 // OperationUp is a frame from the agent about one operation.
@@ -6200,7 +6334,7 @@ type OperationUp struct {
 
 func (x *OperationUp) Reset() {
 	*x = OperationUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6346,7 @@ func (x *OperationUp) String() string {
 func (*OperationUp) ProtoMessage() {}
 
 func (x *OperationUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6359,7 @@ func (x *OperationUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUp.ProtoReflect.Descriptor instead.
 func (*OperationUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *OperationUp) GetId() string {
@@ -6287,7 +6421,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6299,7 +6433,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6312,7 +6446,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Output) GetOffset() uint64 {
@@ -6368,7 +6502,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6380,7 +6514,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6393,7 +6527,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Outcome) GetState() Outcome_State {
@@ -6518,7 +6652,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6530,7 +6664,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6543,7 +6677,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Cause) GetType() Cause_Type {
@@ -6631,7 +6765,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6643,7 +6777,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6656,7 +6790,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Effect) GetResource() string {
@@ -6709,7 +6843,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6721,7 +6855,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6734,7 +6868,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Failure) GetCause() Failure_Cause {
@@ -6817,7 +6951,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6829,7 +6963,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6842,7 +6976,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Operation) GetOperation() isOperation_Operation {
@@ -7114,7 +7248,7 @@ type Rehearsal struct {
 
 func (x *Rehearsal) Reset() {
 	*x = Rehearsal{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7126,7 +7260,7 @@ func (x *Rehearsal) String() string {
 func (*Rehearsal) ProtoMessage() {}
 
 func (x *Rehearsal) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7139,7 +7273,7 @@ func (x *Rehearsal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
 func (*Rehearsal) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Rehearsal) GetOperation() *Operation {
@@ -7162,7 +7296,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7174,7 +7308,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7187,7 +7321,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Caller) GetUser() string {
@@ -7231,7 +7365,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7243,7 +7377,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7256,7 +7390,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Get) GetKind() string {
@@ -7346,7 +7480,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7358,7 +7492,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7371,7 +7505,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *List) GetKinds() []string {
@@ -7449,7 +7583,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7461,7 +7595,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7474,7 +7608,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Apply) GetManifests() []byte {
@@ -7540,7 +7674,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7552,7 +7686,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7565,7 +7699,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Create) GetManifests() []byte {
@@ -7616,7 +7750,7 @@ type Replace struct {
 
 func (x *Replace) Reset() {
 	*x = Replace{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7628,7 +7762,7 @@ func (x *Replace) String() string {
 func (*Replace) ProtoMessage() {}
 
 func (x *Replace) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7641,7 +7775,7 @@ func (x *Replace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replace.ProtoReflect.Descriptor instead.
 func (*Replace) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Replace) GetManifests() []byte {
@@ -7697,7 +7831,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7709,7 +7843,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7722,7 +7856,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Delete) GetKind() string {
@@ -7822,7 +7956,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7834,7 +7968,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7847,7 +7981,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{83}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Logs) GetKind() string {
@@ -7943,7 +8077,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7955,7 +8089,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7968,7 +8102,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{84}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Scale) GetKind() string {
@@ -8031,7 +8165,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8043,7 +8177,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8056,7 +8190,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{85}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Patch) GetKind() string {
@@ -8122,7 +8256,7 @@ type RolloutHistory struct {
 
 func (x *RolloutHistory) Reset() {
 	*x = RolloutHistory{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8134,7 +8268,7 @@ func (x *RolloutHistory) String() string {
 func (*RolloutHistory) ProtoMessage() {}
 
 func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8147,7 +8281,7 @@ func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutHistory.ProtoReflect.Descriptor instead.
 func (*RolloutHistory) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{86}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RolloutHistory) GetKind() string {
@@ -8192,7 +8326,7 @@ type RolloutUndo struct {
 
 func (x *RolloutUndo) Reset() {
 	*x = RolloutUndo{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8204,7 +8338,7 @@ func (x *RolloutUndo) String() string {
 func (*RolloutUndo) ProtoMessage() {}
 
 func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8217,7 +8351,7 @@ func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutUndo.ProtoReflect.Descriptor instead.
 func (*RolloutUndo) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{87}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RolloutUndo) GetKind() string {
@@ -8260,7 +8394,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8272,7 +8406,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8285,7 +8419,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{88}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Rollout) GetKind() string {
@@ -8323,7 +8457,7 @@ type Top struct {
 
 func (x *Top) Reset() {
 	*x = Top{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[89]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8335,7 +8469,7 @@ func (x *Top) String() string {
 func (*Top) ProtoMessage() {}
 
 func (x *Top) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[89]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8348,7 +8482,7 @@ func (x *Top) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Top.ProtoReflect.Descriptor instead.
 func (*Top) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{89}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Top) GetNamespace() string {
@@ -8383,7 +8517,7 @@ var File_fairlead_link_v1_link_proto protoreflect.FileDescriptor
 
 const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/link/v1/link.proto\x12\x10fairlead.link.v1\"\xe1\x05\n" +
+	"\x1bfairlead/link/v1/link.proto\x12\x10fairlead.link.v1\"\xa8\x06\n" +
 	"\tSessionUp\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x17.fairlead.link.v1.HelloH\x00R\x05hello\x128\n" +
 	"\baccounts\x18\x02 \x01(\v2\x1a.fairlead.link.v1.AccountsH\x00R\baccounts\x12/\n" +
@@ -8397,7 +8531,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\brelisted\x18\n" +
 	" \x01(\v2\x1a.fairlead.link.v1.RelistedH\x00R\brelisted\x12H\n" +
 	"\x0eproblem_report\x18\v \x01(\v2\x1f.fairlead.link.v1.ProblemReportH\x00R\rproblemReport\x12[\n" +
-	"\x15handover_check_result\x18\f \x01(\v2%.fairlead.link.v1.HandoverCheckResultH\x00R\x13handoverCheckResultB\a\n" +
+	"\x15handover_check_result\x18\f \x01(\v2%.fairlead.link.v1.HandoverCheckResultH\x00R\x13handoverCheckResult\x12E\n" +
+	"\rsync_progress\x18\r \x01(\v2\x1e.fairlead.link.v1.SyncProgressH\x00R\fsyncProgressB\a\n" +
 	"\x05frame\"\xb7\a\n" +
 	"\vSessionDown\x125\n" +
 	"\awelcome\x18\x01 \x01(\v2\x19.fairlead.link.v1.WelcomeH\x00R\awelcome\x12<\n" +
@@ -8521,7 +8656,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x15max_entries_per_agent\x18\x02 \x01(\rR\x12maxEntriesPerAgent\"[\n" +
 	"\bAccounts\x125\n" +
 	"\baccounts\x18\x01 \x03(\v2\x19.fairlead.link.v1.AccountR\baccounts\x12\x18\n" +
-	"\aremoved\x18\x02 \x03(\tR\aremoved\"\xe8\x04\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\"\xad\x05\n" +
 	"\x05Facts\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1e\n" +
 	"\n" +
@@ -8537,7 +8672,10 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06access\x18\n" +
 	" \x01(\v2\x1e.fairlead.link.v1.AccessReportR\x06access\x12F\n" +
 	"\x0eshort_sessions\x18\v \x01(\v2\x1f.fairlead.link.v1.ShortSessionsR\rshortSessions\x12F\n" +
-	"\x0eblocked_change\x18\f \x01(\v2\x1f.fairlead.link.v1.BlockedChangeR\rblockedChange\"\xfe\x02\n" +
+	"\x0eblocked_change\x18\f \x01(\v2\x1f.fairlead.link.v1.BlockedChangeR\rblockedChange\x12C\n" +
+	"\rpending_kinds\x18\r \x01(\v2\x1e.fairlead.link.v1.PendingKindsR\fpendingKinds\"$\n" +
+	"\fPendingKinds\x12\x14\n" +
+	"\x05types\x18\x01 \x03(\tR\x05types\"\xfe\x02\n" +
 	"\fAccessReport\x12\x18\n" +
 	"\apending\x18\x01 \x01(\bR\apending\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\x12!\n" +
@@ -8583,7 +8721,11 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12/\n" +
 	"\x06agreed\x18\x03 \x03(\v2\x17.fairlead.link.v1.GroupR\x06agreed\x12+\n" +
-	"\x04open\x18\x04 \x03(\v2\x17.fairlead.link.v1.GroupR\x04open\"R\n" +
+	"\x04open\x18\x04 \x03(\v2\x17.fairlead.link.v1.GroupR\x04open\"c\n" +
+	"\fSyncProgress\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12#\n" +
+	"\rpending_types\x18\x03 \x03(\tR\fpendingTypes\"R\n" +
 	"\tHeartbeat\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12-\n" +
 	"\x05agent\x18\x02 \x01(\v2\x17.fairlead.link.v1.AgentR\x05agent\"\x1d\n" +
@@ -9090,7 +9232,7 @@ func file_fairlead_link_v1_link_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
 var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(Problem_Type)(0),           // 0: fairlead.link.v1.Problem.Type
 	(DryRunResult_State)(0),     // 1: fairlead.link.v1.DryRunResult.State
@@ -9113,214 +9255,218 @@ var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(*CachingPolicy)(nil),       // 18: fairlead.link.v1.CachingPolicy
 	(*Accounts)(nil),            // 19: fairlead.link.v1.Accounts
 	(*Facts)(nil),               // 20: fairlead.link.v1.Facts
-	(*AccessReport)(nil),        // 21: fairlead.link.v1.AccessReport
-	(*AccessScope)(nil),         // 22: fairlead.link.v1.AccessScope
-	(*ShortSessions)(nil),       // 23: fairlead.link.v1.ShortSessions
-	(*BlockedChange)(nil),       // 24: fairlead.link.v1.BlockedChange
-	(*ListFailure)(nil),         // 25: fairlead.link.v1.ListFailure
-	(*CacheProblem)(nil),        // 26: fairlead.link.v1.CacheProblem
-	(*Compared)(nil),            // 27: fairlead.link.v1.Compared
-	(*Heartbeat)(nil),           // 28: fairlead.link.v1.Heartbeat
-	(*Metrics)(nil),             // 29: fairlead.link.v1.Metrics
-	(*ProblemReport)(nil),       // 30: fairlead.link.v1.ProblemReport
-	(*Problem)(nil),             // 31: fairlead.link.v1.Problem
-	(*ServedElsewhere)(nil),     // 32: fairlead.link.v1.ServedElsewhere
-	(*Goodbye)(nil),             // 33: fairlead.link.v1.Goodbye
-	(*Welcome)(nil),             // 34: fairlead.link.v1.Welcome
-	(*AccountVerdict)(nil),      // 35: fairlead.link.v1.AccountVerdict
-	(*AccountSettings)(nil),     // 36: fairlead.link.v1.AccountSettings
-	(*CachePolicy)(nil),         // 37: fairlead.link.v1.CachePolicy
-	(*Assign)(nil),              // 38: fairlead.link.v1.Assign
-	(*Assigned)(nil),            // 39: fairlead.link.v1.Assigned
-	(*Withdraw)(nil),            // 40: fairlead.link.v1.Withdraw
-	(*Attached)(nil),            // 41: fairlead.link.v1.Attached
-	(*Survey)(nil),              // 42: fairlead.link.v1.Survey
-	(*Relist)(nil),              // 43: fairlead.link.v1.Relist
-	(*Relisted)(nil),            // 44: fairlead.link.v1.Relisted
-	(*HandoverCheck)(nil),       // 45: fairlead.link.v1.HandoverCheck
-	(*HandoverCheckResult)(nil), // 46: fairlead.link.v1.HandoverCheckResult
-	(*Access)(nil),              // 47: fairlead.link.v1.Access
-	(*DeployedResource)(nil),    // 48: fairlead.link.v1.DeployedResource
-	(*DryRunResult)(nil),        // 49: fairlead.link.v1.DryRunResult
-	(*Detached)(nil),            // 50: fairlead.link.v1.Detached
-	(*Drain)(nil),               // 51: fairlead.link.v1.Drain
-	(*Close)(nil),               // 52: fairlead.link.v1.Close
-	(*InventoryUp)(nil),         // 53: fairlead.link.v1.InventoryUp
-	(*Batch)(nil),               // 54: fairlead.link.v1.Batch
-	(*Change)(nil),              // 55: fairlead.link.v1.Change
-	(*Key)(nil),                 // 56: fairlead.link.v1.Key
-	(*Row)(nil),                 // 57: fairlead.link.v1.Row
-	(*Link)(nil),                // 58: fairlead.link.v1.Link
-	(*Group)(nil),               // 59: fairlead.link.v1.Group
-	(*Digest)(nil),              // 60: fairlead.link.v1.Digest
-	(*Page)(nil),                // 61: fairlead.link.v1.Page
-	(*Entry)(nil),               // 62: fairlead.link.v1.Entry
-	(*InventoryDown)(nil),       // 63: fairlead.link.v1.InventoryDown
-	(*Ack)(nil),                 // 64: fairlead.link.v1.Ack
-	(*Credit)(nil),              // 65: fairlead.link.v1.Credit
-	(*Verdict)(nil),             // 66: fairlead.link.v1.Verdict
-	(*Audit)(nil),               // 67: fairlead.link.v1.Audit
-	(*Want)(nil),                // 68: fairlead.link.v1.Want
-	(*Rejected)(nil),            // 69: fairlead.link.v1.Rejected
-	(*OperationDown)(nil),       // 70: fairlead.link.v1.OperationDown
-	(*Start)(nil),               // 71: fairlead.link.v1.Start
-	(*Cancel)(nil),              // 72: fairlead.link.v1.Cancel
-	(*Received)(nil),            // 73: fairlead.link.v1.Received
-	(*OperationUp)(nil),         // 74: fairlead.link.v1.OperationUp
-	(*Output)(nil),              // 75: fairlead.link.v1.Output
-	(*Outcome)(nil),             // 76: fairlead.link.v1.Outcome
-	(*Cause)(nil),               // 77: fairlead.link.v1.Cause
-	(*Effect)(nil),              // 78: fairlead.link.v1.Effect
-	(*Failure)(nil),             // 79: fairlead.link.v1.Failure
-	(*Operation)(nil),           // 80: fairlead.link.v1.Operation
-	(*Rehearsal)(nil),           // 81: fairlead.link.v1.Rehearsal
-	(*Caller)(nil),              // 82: fairlead.link.v1.Caller
-	(*Get)(nil),                 // 83: fairlead.link.v1.Get
-	(*List)(nil),                // 84: fairlead.link.v1.List
-	(*Apply)(nil),               // 85: fairlead.link.v1.Apply
-	(*Create)(nil),              // 86: fairlead.link.v1.Create
-	(*Replace)(nil),             // 87: fairlead.link.v1.Replace
-	(*Delete)(nil),              // 88: fairlead.link.v1.Delete
-	(*Logs)(nil),                // 89: fairlead.link.v1.Logs
-	(*Scale)(nil),               // 90: fairlead.link.v1.Scale
-	(*Patch)(nil),               // 91: fairlead.link.v1.Patch
-	(*RolloutHistory)(nil),      // 92: fairlead.link.v1.RolloutHistory
-	(*RolloutUndo)(nil),         // 93: fairlead.link.v1.RolloutUndo
-	(*Rollout)(nil),             // 94: fairlead.link.v1.Rollout
-	(*Top)(nil),                 // 95: fairlead.link.v1.Top
-	nil,                         // 96: fairlead.link.v1.ReplicaCheck.ClusterMarksEntry
-	nil,                         // 97: fairlead.link.v1.Account.PermissionsEntry
-	nil,                         // 98: fairlead.link.v1.Account.LabelsEntry
-	nil,                         // 99: fairlead.link.v1.ServedElsewhere.AccountsEntry
+	(*PendingKinds)(nil),        // 21: fairlead.link.v1.PendingKinds
+	(*AccessReport)(nil),        // 22: fairlead.link.v1.AccessReport
+	(*AccessScope)(nil),         // 23: fairlead.link.v1.AccessScope
+	(*ShortSessions)(nil),       // 24: fairlead.link.v1.ShortSessions
+	(*BlockedChange)(nil),       // 25: fairlead.link.v1.BlockedChange
+	(*ListFailure)(nil),         // 26: fairlead.link.v1.ListFailure
+	(*CacheProblem)(nil),        // 27: fairlead.link.v1.CacheProblem
+	(*Compared)(nil),            // 28: fairlead.link.v1.Compared
+	(*SyncProgress)(nil),        // 29: fairlead.link.v1.SyncProgress
+	(*Heartbeat)(nil),           // 30: fairlead.link.v1.Heartbeat
+	(*Metrics)(nil),             // 31: fairlead.link.v1.Metrics
+	(*ProblemReport)(nil),       // 32: fairlead.link.v1.ProblemReport
+	(*Problem)(nil),             // 33: fairlead.link.v1.Problem
+	(*ServedElsewhere)(nil),     // 34: fairlead.link.v1.ServedElsewhere
+	(*Goodbye)(nil),             // 35: fairlead.link.v1.Goodbye
+	(*Welcome)(nil),             // 36: fairlead.link.v1.Welcome
+	(*AccountVerdict)(nil),      // 37: fairlead.link.v1.AccountVerdict
+	(*AccountSettings)(nil),     // 38: fairlead.link.v1.AccountSettings
+	(*CachePolicy)(nil),         // 39: fairlead.link.v1.CachePolicy
+	(*Assign)(nil),              // 40: fairlead.link.v1.Assign
+	(*Assigned)(nil),            // 41: fairlead.link.v1.Assigned
+	(*Withdraw)(nil),            // 42: fairlead.link.v1.Withdraw
+	(*Attached)(nil),            // 43: fairlead.link.v1.Attached
+	(*Survey)(nil),              // 44: fairlead.link.v1.Survey
+	(*Relist)(nil),              // 45: fairlead.link.v1.Relist
+	(*Relisted)(nil),            // 46: fairlead.link.v1.Relisted
+	(*HandoverCheck)(nil),       // 47: fairlead.link.v1.HandoverCheck
+	(*HandoverCheckResult)(nil), // 48: fairlead.link.v1.HandoverCheckResult
+	(*Access)(nil),              // 49: fairlead.link.v1.Access
+	(*DeployedResource)(nil),    // 50: fairlead.link.v1.DeployedResource
+	(*DryRunResult)(nil),        // 51: fairlead.link.v1.DryRunResult
+	(*Detached)(nil),            // 52: fairlead.link.v1.Detached
+	(*Drain)(nil),               // 53: fairlead.link.v1.Drain
+	(*Close)(nil),               // 54: fairlead.link.v1.Close
+	(*InventoryUp)(nil),         // 55: fairlead.link.v1.InventoryUp
+	(*Batch)(nil),               // 56: fairlead.link.v1.Batch
+	(*Change)(nil),              // 57: fairlead.link.v1.Change
+	(*Key)(nil),                 // 58: fairlead.link.v1.Key
+	(*Row)(nil),                 // 59: fairlead.link.v1.Row
+	(*Link)(nil),                // 60: fairlead.link.v1.Link
+	(*Group)(nil),               // 61: fairlead.link.v1.Group
+	(*Digest)(nil),              // 62: fairlead.link.v1.Digest
+	(*Page)(nil),                // 63: fairlead.link.v1.Page
+	(*Entry)(nil),               // 64: fairlead.link.v1.Entry
+	(*InventoryDown)(nil),       // 65: fairlead.link.v1.InventoryDown
+	(*Ack)(nil),                 // 66: fairlead.link.v1.Ack
+	(*Credit)(nil),              // 67: fairlead.link.v1.Credit
+	(*Verdict)(nil),             // 68: fairlead.link.v1.Verdict
+	(*Audit)(nil),               // 69: fairlead.link.v1.Audit
+	(*Want)(nil),                // 70: fairlead.link.v1.Want
+	(*Rejected)(nil),            // 71: fairlead.link.v1.Rejected
+	(*OperationDown)(nil),       // 72: fairlead.link.v1.OperationDown
+	(*Start)(nil),               // 73: fairlead.link.v1.Start
+	(*Cancel)(nil),              // 74: fairlead.link.v1.Cancel
+	(*Received)(nil),            // 75: fairlead.link.v1.Received
+	(*OperationUp)(nil),         // 76: fairlead.link.v1.OperationUp
+	(*Output)(nil),              // 77: fairlead.link.v1.Output
+	(*Outcome)(nil),             // 78: fairlead.link.v1.Outcome
+	(*Cause)(nil),               // 79: fairlead.link.v1.Cause
+	(*Effect)(nil),              // 80: fairlead.link.v1.Effect
+	(*Failure)(nil),             // 81: fairlead.link.v1.Failure
+	(*Operation)(nil),           // 82: fairlead.link.v1.Operation
+	(*Rehearsal)(nil),           // 83: fairlead.link.v1.Rehearsal
+	(*Caller)(nil),              // 84: fairlead.link.v1.Caller
+	(*Get)(nil),                 // 85: fairlead.link.v1.Get
+	(*List)(nil),                // 86: fairlead.link.v1.List
+	(*Apply)(nil),               // 87: fairlead.link.v1.Apply
+	(*Create)(nil),              // 88: fairlead.link.v1.Create
+	(*Replace)(nil),             // 89: fairlead.link.v1.Replace
+	(*Delete)(nil),              // 90: fairlead.link.v1.Delete
+	(*Logs)(nil),                // 91: fairlead.link.v1.Logs
+	(*Scale)(nil),               // 92: fairlead.link.v1.Scale
+	(*Patch)(nil),               // 93: fairlead.link.v1.Patch
+	(*RolloutHistory)(nil),      // 94: fairlead.link.v1.RolloutHistory
+	(*RolloutUndo)(nil),         // 95: fairlead.link.v1.RolloutUndo
+	(*Rollout)(nil),             // 96: fairlead.link.v1.Rollout
+	(*Top)(nil),                 // 97: fairlead.link.v1.Top
+	nil,                         // 98: fairlead.link.v1.ReplicaCheck.ClusterMarksEntry
+	nil,                         // 99: fairlead.link.v1.Account.PermissionsEntry
+	nil,                         // 100: fairlead.link.v1.Account.LabelsEntry
+	nil,                         // 101: fairlead.link.v1.ServedElsewhere.AccountsEntry
 }
 var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	10,  // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
 	19,  // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
 	20,  // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
-	28,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	33,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
+	30,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	35,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
 	9,   // 5: fairlead.link.v1.SessionUp.proof:type_name -> fairlead.link.v1.Proof
-	27,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
-	29,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
-	39,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
-	44,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
-	30,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
-	46,  // 11: fairlead.link.v1.SessionUp.handover_check_result:type_name -> fairlead.link.v1.HandoverCheckResult
-	34,  // 12: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
-	35,  // 13: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
-	41,  // 14: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
-	50,  // 15: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
-	28,  // 16: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	51,  // 17: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
-	52,  // 18: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
-	8,   // 19: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
-	42,  // 20: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
-	38,  // 21: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
-	40,  // 22: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
-	43,  // 23: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
-	32,  // 24: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
-	45,  // 25: fairlead.link.v1.SessionDown.handover_check:type_name -> fairlead.link.v1.HandoverCheck
-	12,  // 26: fairlead.link.v1.SessionDown.replica_check:type_name -> fairlead.link.v1.ReplicaCheck
-	11,  // 27: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
-	14,  // 28: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
-	13,  // 29: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
-	96,  // 30: fairlead.link.v1.ReplicaCheck.cluster_marks:type_name -> fairlead.link.v1.ReplicaCheck.ClusterMarksEntry
-	17,  // 31: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	97,  // 32: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
-	18,  // 33: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	15,  // 34: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
-	98,  // 35: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
-	14,  // 36: fairlead.link.v1.Account.inherited:type_name -> fairlead.link.v1.Account
-	14,  // 37: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
-	17,  // 38: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	25,  // 39: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
-	26,  // 40: fairlead.link.v1.Facts.cache_problems:type_name -> fairlead.link.v1.CacheProblem
-	21,  // 41: fairlead.link.v1.Facts.access:type_name -> fairlead.link.v1.AccessReport
-	23,  // 42: fairlead.link.v1.Facts.short_sessions:type_name -> fairlead.link.v1.ShortSessions
-	24,  // 43: fairlead.link.v1.Facts.blocked_change:type_name -> fairlead.link.v1.BlockedChange
-	22,  // 44: fairlead.link.v1.AccessReport.scopes:type_name -> fairlead.link.v1.AccessScope
-	59,  // 45: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
-	59,  // 46: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	11,  // 47: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
-	31,  // 48: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
-	0,   // 49: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
-	99,  // 50: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
-	37,  // 51: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	36,  // 52: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	14,  // 53: fairlead.link.v1.AccountVerdict.inherited:type_name -> fairlead.link.v1.Account
-	18,  // 54: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	59,  // 55: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	25,  // 56: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
-	38,  // 57: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
-	47,  // 58: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
-	48,  // 59: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
-	14,  // 60: fairlead.link.v1.HandoverCheck.inherited:type_name -> fairlead.link.v1.Account
-	14,  // 61: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
-	47,  // 62: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
-	49,  // 63: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
-	1,   // 64: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
-	47,  // 65: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
-	2,   // 66: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	54,  // 67: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	60,  // 68: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	61,  // 69: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	55,  // 70: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	57,  // 71: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	56,  // 72: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	58,  // 73: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	58,  // 74: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	56,  // 75: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	56,  // 76: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	56,  // 77: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	59,  // 78: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	59,  // 79: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	62,  // 80: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	64,  // 81: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	65,  // 82: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	66,  // 83: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	68,  // 84: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	69,  // 85: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	67,  // 86: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
-	59,  // 87: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	60,  // 88: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
-	59,  // 89: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	59,  // 90: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	71,  // 91: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	72,  // 92: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	73,  // 93: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	80,  // 94: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	75,  // 95: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	76,  // 96: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	3,   // 97: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	79,  // 98: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	78,  // 99: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	77,  // 100: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	4,   // 101: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	5,   // 102: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	83,  // 103: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	84,  // 104: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	85,  // 105: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	86,  // 106: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	87,  // 107: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	88,  // 108: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	89,  // 109: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	90,  // 110: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	91,  // 111: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	92,  // 112: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	93,  // 113: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	94,  // 114: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	94,  // 115: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	94,  // 116: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	95,  // 117: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	81,  // 118: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	82,  // 119: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	80,  // 120: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	16,  // 121: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	122, // [122:122] is the sub-list for method output_type
-	122, // [122:122] is the sub-list for method input_type
-	122, // [122:122] is the sub-list for extension type_name
-	122, // [122:122] is the sub-list for extension extendee
-	0,   // [0:122] is the sub-list for field type_name
+	28,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
+	31,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
+	41,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
+	46,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
+	32,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
+	48,  // 11: fairlead.link.v1.SessionUp.handover_check_result:type_name -> fairlead.link.v1.HandoverCheckResult
+	29,  // 12: fairlead.link.v1.SessionUp.sync_progress:type_name -> fairlead.link.v1.SyncProgress
+	36,  // 13: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
+	37,  // 14: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
+	43,  // 15: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
+	52,  // 16: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
+	30,  // 17: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	53,  // 18: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
+	54,  // 19: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
+	8,   // 20: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
+	44,  // 21: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
+	40,  // 22: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
+	42,  // 23: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
+	45,  // 24: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
+	34,  // 25: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
+	47,  // 26: fairlead.link.v1.SessionDown.handover_check:type_name -> fairlead.link.v1.HandoverCheck
+	12,  // 27: fairlead.link.v1.SessionDown.replica_check:type_name -> fairlead.link.v1.ReplicaCheck
+	11,  // 28: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
+	14,  // 29: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
+	13,  // 30: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
+	98,  // 31: fairlead.link.v1.ReplicaCheck.cluster_marks:type_name -> fairlead.link.v1.ReplicaCheck.ClusterMarksEntry
+	17,  // 32: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	99,  // 33: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
+	18,  // 34: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	15,  // 35: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
+	100, // 36: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
+	14,  // 37: fairlead.link.v1.Account.inherited:type_name -> fairlead.link.v1.Account
+	14,  // 38: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
+	17,  // 39: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	26,  // 40: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
+	27,  // 41: fairlead.link.v1.Facts.cache_problems:type_name -> fairlead.link.v1.CacheProblem
+	22,  // 42: fairlead.link.v1.Facts.access:type_name -> fairlead.link.v1.AccessReport
+	24,  // 43: fairlead.link.v1.Facts.short_sessions:type_name -> fairlead.link.v1.ShortSessions
+	25,  // 44: fairlead.link.v1.Facts.blocked_change:type_name -> fairlead.link.v1.BlockedChange
+	21,  // 45: fairlead.link.v1.Facts.pending_kinds:type_name -> fairlead.link.v1.PendingKinds
+	23,  // 46: fairlead.link.v1.AccessReport.scopes:type_name -> fairlead.link.v1.AccessScope
+	61,  // 47: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
+	61,  // 48: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
+	11,  // 49: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
+	33,  // 50: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
+	0,   // 51: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
+	101, // 52: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
+	39,  // 53: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	38,  // 54: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	14,  // 55: fairlead.link.v1.AccountVerdict.inherited:type_name -> fairlead.link.v1.Account
+	18,  // 56: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	61,  // 57: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	26,  // 58: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
+	40,  // 59: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
+	49,  // 60: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
+	50,  // 61: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
+	14,  // 62: fairlead.link.v1.HandoverCheck.inherited:type_name -> fairlead.link.v1.Account
+	14,  // 63: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
+	49,  // 64: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
+	51,  // 65: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
+	1,   // 66: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
+	49,  // 67: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
+	2,   // 68: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	56,  // 69: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	62,  // 70: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	63,  // 71: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	57,  // 72: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	59,  // 73: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	58,  // 74: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	60,  // 75: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	60,  // 76: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	58,  // 77: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	58,  // 78: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	58,  // 79: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	61,  // 80: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	61,  // 81: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	64,  // 82: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	66,  // 83: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	67,  // 84: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	68,  // 85: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	70,  // 86: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	71,  // 87: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	69,  // 88: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
+	61,  // 89: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	62,  // 90: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
+	61,  // 91: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	61,  // 92: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	73,  // 93: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	74,  // 94: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	75,  // 95: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	82,  // 96: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	77,  // 97: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	78,  // 98: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	3,   // 99: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	81,  // 100: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	80,  // 101: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	79,  // 102: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	4,   // 103: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	5,   // 104: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	85,  // 105: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	86,  // 106: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	87,  // 107: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	88,  // 108: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	89,  // 109: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	90,  // 110: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	91,  // 111: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	92,  // 112: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	93,  // 113: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	94,  // 114: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	95,  // 115: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	96,  // 116: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	96,  // 117: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	96,  // 118: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	97,  // 119: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	83,  // 120: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	84,  // 121: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	82,  // 122: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	16,  // 123: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	124, // [124:124] is the sub-list for method output_type
+	124, // [124:124] is the sub-list for method input_type
+	124, // [124:124] is the sub-list for extension type_name
+	124, // [124:124] is the sub-list for extension extendee
+	0,   // [0:124] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
@@ -9341,6 +9487,7 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionUp_Relisted)(nil),
 		(*SessionUp_ProblemReport)(nil),
 		(*SessionUp_HandoverCheckResult)(nil),
+		(*SessionUp_SyncProgress)(nil),
 	}
 	file_fairlead_link_v1_link_proto_msgTypes[1].OneofWrappers = []any{
 		(*SessionDown_Welcome)(nil),
@@ -9359,18 +9506,18 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionDown_HandoverCheck)(nil),
 		(*SessionDown_ReplicaCheck)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[47].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[49].OneofWrappers = []any{
 		(*InventoryUp_Batch)(nil),
 		(*InventoryUp_Digest)(nil),
 		(*InventoryUp_Page)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[49].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[51].OneofWrappers = []any{
 		(*Change_PutRow)(nil),
 		(*Change_DeleteRow)(nil),
 		(*Change_PutLink)(nil),
 		(*Change_DeleteLink)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[57].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[59].OneofWrappers = []any{
 		(*InventoryDown_Ack)(nil),
 		(*InventoryDown_Credit)(nil),
 		(*InventoryDown_Verdict)(nil),
@@ -9378,18 +9525,18 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*InventoryDown_Rejected)(nil),
 		(*InventoryDown_Audit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[64].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[66].OneofWrappers = []any{
 		(*OperationDown_Start)(nil),
 		(*OperationDown_Cancel)(nil),
 		(*OperationDown_Received)(nil),
 		(*OperationDown_OutputCredit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[68].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[70].OneofWrappers = []any{
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[70].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[74].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[72].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[76].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
 		(*Operation_Apply)(nil),
@@ -9407,15 +9554,15 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*Operation_Top)(nil),
 		(*Operation_Rehearsal)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[83].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[84].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[85].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[86].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_link_v1_link_proto_rawDesc), len(file_fairlead_link_v1_link_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   94,
+			NumMessages:   96,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
