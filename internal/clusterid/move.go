@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-var identifierPattern = regexp.MustCompile(`^(uid:[\w.-]{1,64}|ca:[0-9a-f]{64}|host:https?://[!-~]{1,500})$`)
+var identifierPattern = regexp.MustCompile(`^((uid|copy):[\w.-]{1,64}|ca:[0-9a-f]{64}|host:https?://[!-~]{1,500})$`)
 
 // IsValid reports whether id has the format of one identifier.
 func IsValid(id string) bool { return identifierPattern.MatchString(id) }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -44,7 +43,7 @@ func (r *Registry) storeMoveApproval(ctx context.Context, name, cluster string) 
 		}
 		d := entry.Declaration
 		d.ApprovedCluster = cluster
-		isCurrent = slices.Contains(d.GetCluster(), cluster)
+		isCurrent = decision.HasClusterID(d, cluster)
 		if isCurrent {
 			d.ApprovedCluster = ""
 			d.MovedFrom = nil
@@ -67,12 +66,15 @@ func (r *Registry) moveAuditEntry(existing, next *accountEntry, isReplacement bo
 		return nil
 	}
 	from, to := existing.Declaration, next.Declaration
-	if !isReplacement && clusterid.IsSame(from.GetCluster(), to.GetCluster()) {
+	if !isReplacement && decision.IsSameCluster(from, to) {
 		return nil
 	}
 	isApproved := isReplacement || decision.IsMoveApproved(from, to)
 	detail := fmt.Sprintf("approved=%t from=%q to=%q", isApproved, clusterid.Format(from.GetCluster()),
 		clusterid.Format(to.GetCluster()))
+	if decision.IsCopy(from, to) {
+		detail += " copy=" + to.GetClusterMark()
+	}
 	if isReplacement {
 		detail += " policy=replaceAfter"
 	}

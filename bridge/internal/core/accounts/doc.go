@@ -37,6 +37,12 @@
 // because each change of the configuration makes them differ for a moment. When the agent with the stored declaration
 // leaves, the others reconnect and declare again.
 //
+// A copy of a cluster reports the same identifiers and has the same key, so at first its agent counts as a replica.
+// Package session asks the oldest replica to check each later one, and that replica declares the marks of the copies.
+// The registry stores them with the declaration. The agent stores them too, so a database restore does not lose them.
+// Only such a result rejects an agent: a mark that is unknown or missing never does, because it is also what a
+// reinstalled or an older agent declares.
+//
 // # Rebuilds and expiry
 //
 // An agent can report any cluster, and the agents of a shared token have one subject. Under replaceAfter, the registry

@@ -28,6 +28,8 @@
 // A layer 7 balancer can send a session's streams to different bridges. The session's secret includes a hash of its
 // bridge's name, so a relay needs no database query. If a relay fails, the session ends and the agent reconnects.
 //
+// The oldest replica of an account checks that later ones do not run in a copy of its cluster (replica_check.go).
+//
 // Agents send heartbeats on whole seconds, and the bridge replies in batches, because wakeups dominate the CPU time of
 // an idle bridge. Changed fences reveal lost attaches within ten seconds (fence_check.go).
 //

@@ -15,7 +15,7 @@ import (
 
 // pendingAccounts holds the accounts that each loop must visit.
 type pendingAccounts struct {
-	verdicts, fences dirty.Set
+	verdicts, fences, replicas dirty.Set
 	// unaccepted holds the accounts with a waiting or rejected declaration. They are visited less often.
 	unaccepted dirty.Set
 }

@@ -15,6 +15,7 @@ const registryDebounceDelay = 100 * time.Millisecond
 // Run runs the loops of the components, and keeps the sessions' verdicts and attaches current, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	s.cfg.Directory.Watch(&s.pending.fences)
+	s.cfg.Directory.Watch(&s.pending.replicas)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.assigner.Run(ctx) })
@@ -26,6 +27,8 @@ func (s *Service) Run(ctx context.Context) error {
 
 	fences := time.NewTicker(min(s.cfg.CacheCheckInterval, fenceCheckInterval))
 	defer fences.Stop()
+	replicas := time.NewTicker(replicaCheckInterval)
+	defer replicas.Stop()
 	for {
 		changed := s.cfg.Accounts.Changed()
 		s.redeclareOutdated()
@@ -37,6 +40,8 @@ func (s *Service) Run(ctx context.Context) error {
 			if backoff.Sleep(ctx, registryDebounceDelay) != nil {
 				return nil
 			}
+		case <-replicas.C:
+			s.checkReplicas()
 		case <-fences.C:
 			s.checkFences(ctx)
 			s.pending.verdicts.Add(s.pending.unaccepted.Take()...) // Time alone can change a rejection.

@@ -1,6 +1,7 @@
 package decision
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -20,6 +21,9 @@ import (
 // Under Policy.ReplaceAfter, agents share a token, and an agent can report any cluster. Only its key proves which agent
 // it is, so the name is also bound to that key. Another key gets the account only after a long disconnection, which is
 // how a rebuilt cluster returns.
+//
+// A copy of a cluster has the same identifiers and the same key. The account's agent finds a copy, and declares its
+// mark. The binding keeps that mark, so the copy remains a different cluster while the agent is disconnected.
 
 // MaxReconnectDelay is how long an agent can take to reconnect after an outage. It exceeds the agent's default backoff.
 const MaxReconnectDelay = 3 * time.Minute
@@ -74,8 +78,7 @@ func (d *decider) matchesAgent() bool {
 		return true
 	}
 	bound, declared := d.stored(), d.declaration.Account
-	isOtherCluster := !clusterid.IsSame(bound.GetCluster(), declared.GetCluster())
-	if isOtherCluster && IsMoveApproved(bound, declared) {
+	if !IsSameCluster(bound, declared) && IsMoveApproved(bound, declared) {
 		return true
 	}
 	if d.declaresDynamic() && isDynamic(bound) {
@@ -95,16 +98,26 @@ func (a *Account) BelongsTo(key identity.AgentKey) bool {
 // matchesCluster reports whether the declaration is for the bound cluster, or for one that the name may move to.
 func (d *decider) matchesCluster() bool {
 	bound, declared := d.stored(), d.declaration.Account
-	if clusterid.IsSame(bound.GetCluster(), declared.GetCluster()) || IsMoveApproved(bound, declared) {
+	if IsSameCluster(bound, declared) || IsMoveApproved(bound, declared) {
 		return true
 	}
-	if !hasNewCredentials(bound, declared) {
+	if IsCopy(bound, declared) || !hasNewCredentials(bound, declared) {
 		return false
 	}
 	if declared.GetClusterUnverified() {
 		return true // This may be the bound cluster with a new CA. The agent checks that before it uses the cluster.
 	}
 	return !d.name.RequiresMoveApproval
+}
+
+// IsSameCluster reports whether a declaration may be for the cluster of a stored account.
+func IsSameCluster(bound, declared *linkv1.Account) bool {
+	return clusterid.IsSame(bound.GetCluster(), declared.GetCluster()) && !IsCopy(bound, declared)
+}
+
+// IsCopy reports whether a declaration comes from a known copy of the cluster of a stored account.
+func IsCopy(bound, declared *linkv1.Account) bool {
+	return slices.Contains(bound.GetCopyMarks(), declared.GetClusterMark())
 }
 
 // hasNewCredentials reports whether a user has changed the credentials of the agent that served the bound cluster, or
@@ -118,7 +131,12 @@ func hasNewCredentials(bound, declared *linkv1.Account) bool {
 
 // IsMoveApproved reports whether an operator allows a stored account to move to the cluster of a declaration.
 func IsMoveApproved(bound, declared *linkv1.Account) bool {
-	return bound.GetApprovedCluster() != "" && slices.Contains(declared.GetCluster(), bound.GetApprovedCluster())
+	return bound.GetApprovedCluster() != "" && HasClusterID(declared, bound.GetApprovedCluster())
+}
+
+// HasClusterID reports whether an identifier that an operator has given names the cluster of an account.
+func HasClusterID(a *linkv1.Account, id string) bool {
+	return slices.Contains(a.GetCluster(), id) || id == clusterid.CopyID(a.GetClusterMark())
 }
 
 // isReplaceable reports whether the declaration may replace the account's agent and cluster.
@@ -158,7 +176,10 @@ func (d *decider) minAgentWait() time.Duration {
 // it has no countdown and survives a routine reconnect.
 func (d *decider) describeConflict() string {
 	name, stored, declared := d.declaration.Name, d.name.Account, d.declaration.Account
-	isSameCluster := clusterid.IsSame(d.stored().GetCluster(), declared.GetCluster())
+	if IsCopy(d.stored(), declared) {
+		return "name: " + clusterid.DescribeCopy(name, declared.GetClusterMark())
+	}
+	isSameCluster := IsSameCluster(d.stored(), declared)
 	if d.declaresDynamic() && isSameCluster {
 		return fmt.Sprintf(`name: account %q belongs to the configuration of agent %s, so it cannot be dynamic`, name,
 			stored.DeclaringAgent)
@@ -212,11 +233,22 @@ func withClusterBinding(bound, declared *linkv1.Account) *linkv1.Account {
 	next.ClusterUnverified = false
 	next.ApprovedCluster = bound.GetApprovedCluster()
 	next.MovedFrom = bound.GetMovedFrom()
-	if !clusterid.IsSame(bound.GetCluster(), next.GetCluster()) {
+	if !IsSameCluster(bound, next) {
 		next.ApprovedCluster = ""
 		next.MovedFrom = unapprovedOrigin(bound, next)
 	}
 	return next
+}
+
+// marksToBind returns the marks to store with an accepted declaration. If the account moves to a copy, the previous
+// cluster becomes a copy. Otherwise its agent would take the account back by reporting the new cluster.
+func marksToBind(bound, declared *linkv1.Account) (clusterMark string, copyMarks []string) {
+	copyMarks = clusterid.AddCopyMarks(bound.GetCopyMarks(), declared.GetCopyMarks()...)
+	if IsCopy(bound, declared) {
+		copyMarks = clusterid.AddCopyMarks(copyMarks, bound.GetClusterMark())
+	}
+	clusterMark = cmp.Or(declared.GetClusterMark(), bound.GetClusterMark())
+	return clusterMark, slices.DeleteFunc(copyMarks, func(mark string) bool { return mark == clusterMark })
 }
 
 // clusterToBind returns the identifiers to store. It preserves whatever the agent does not know.

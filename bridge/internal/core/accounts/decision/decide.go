@@ -132,6 +132,7 @@ func completeAccount(d *decider) *Verdict {
 	}
 	declared := Complete(d.declaration.Account, inherited, d.name.Policy)
 	declared = withClusterBinding(bound, declared)
+	declared.ClusterMark, declared.CopyMarks = marksToBind(d.stored(), declared)
 	declared.Zone = d.declaration.Zone // Groups can then select the account by zone while its agent is disconnected.
 	declared.Inherited = inherited     // An agent that sets everything must not erase this for the next one.
 

@@ -12,6 +12,7 @@
 //   - A verdict lists all that the caller must store. The write still checks its preconditions.
 //   - Waiting means that only the handover from a built-in account is missing. Any other obstacle is Rejected.
 //   - A name stays bound to its cluster, and under Policy.ReplaceAfter to its agent's key, while the account exists.
+//     A known copy of that cluster is a different cluster.
 //   - A replacement gains no permission that the built-in account lacks, unless a user stated that permission.
 //   - An agent gets a built-in account's name only after a comparison has found that the two match.
 //   - Inherited settings are taken at the handover, and stay with the account.

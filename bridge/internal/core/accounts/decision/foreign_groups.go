@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
-	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -115,7 +114,7 @@ func isSameMember(before, after *linkv1.Account, dynamic DynamicAccount) bool {
 	if !keepsSettings && !dynamic.definesChange(before, after) {
 		return false
 	}
-	return clusterid.IsSame(before.GetCluster(), after.GetCluster()) || IsMoveApproved(before, after)
+	return IsSameCluster(before, after) || IsMoveApproved(before, after)
 }
 
 // IsNewToManagers reports whether a manager's agent would start to serve an account that no such agent serves. An agent
