@@ -205,9 +205,8 @@ func (f *bindingFixture) writeKubeconfig(t *testing.T, file string, cluster int)
 	must.NoError(t, os.Rename(file+".part", file))
 }
 
-// startGateway returns a kubeconfig whose address, CA and credentials stay the same when route selects another cluster.
-func (f *bindingFixture) startGateway(t *testing.T) (kubeconfig string, route func(cluster int)) {
-	var proxies []http.Handler
+// newProxies returns a proxy for each cluster, which adds the administrator's credentials.
+func (f *bindingFixture) newProxies(t *testing.T) (proxies []http.Handler) {
 	for _, cluster := range f.Clusters {
 		config, err := clientcmd.BuildConfigFromFlags("", cluster.Kubeconfig)
 		must.NoError(t, err)
@@ -221,6 +220,12 @@ func (f *bindingFixture) startGateway(t *testing.T) (kubeconfig string, route fu
 				r.Out.Header.Del("Authorization")
 			}})
 	}
+	return proxies
+}
+
+// startGateway returns a kubeconfig whose address, CA and credentials stay the same when route selects another cluster.
+func (f *bindingFixture) startGateway(t *testing.T) (kubeconfig string, route func(cluster int)) {
+	proxies := f.newProxies(t)
 
 	// As with a real rebuild, a connection never changes its cluster.
 	type clusterKey struct{}
@@ -231,6 +236,14 @@ func (f *bindingFixture) startGateway(t *testing.T) (kubeconfig string, route fu
 	server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
 		return context.WithValue(ctx, clusterKey{}, selected.Load())
 	}
+	return startAPIServer(t, server), func(cluster int) {
+		selected.Store(int32(cluster))
+		server.CloseClientConnections()
+	}
+}
+
+// startAPIServer starts a server that needs no credentials, and returns its kubeconfig.
+func startAPIServer(t *testing.T, server *httptest.Server) (kubeconfig string) {
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	t.Cleanup(func() { _ = server.Config.Close() })
@@ -243,8 +256,5 @@ func (f *bindingFixture) startGateway(t *testing.T) (kubeconfig string, route fu
 		Contexts:       map[string]*clientcmdapi.Context{"c": {Cluster: "c", AuthInfo: "c"}},
 		CurrentContext: "c",
 	}, kubeconfig))
-	return kubeconfig, func(cluster int) {
-		selected.Store(int32(cluster))
-		server.CloseClientConnections()
-	}
+	return kubeconfig
 }

@@ -30,3 +30,9 @@ func (s *memoryStore) Save(_ context.Context, data []byte) error {
 	s.data.Store(&data)
 	return nil
 }
+
+// UpdateReplicas implements identity.Store. No other process shares the store, so it keeps no record.
+func (*memoryStore) UpdateReplicas(_ context.Context, mutate func(current []byte) []byte) error {
+	mutate(nil)
+	return nil
+}

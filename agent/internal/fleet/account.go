@@ -180,6 +180,7 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 			AllApplicationRelationships: a.CacheAllApplicationRelationships}),
 		Cluster:  c,
 		Executor: m.executor,
+		IsRemote: isRemote(a, f.settings),
 		Log:      m.log,
 		ApplySettings: func(settings *linkv1.AccountSettings, inherited *linkv1.Account) error {
 			f.applyBridgeSettings(a.Name, settings)

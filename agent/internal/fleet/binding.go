@@ -41,3 +41,13 @@ func (m *managedAccount) formerCluster() []string {
 	slices.Sort(both)
 	return slices.Compact(both)
 }
+
+// isRemote reports whether an account's cluster is apart from the store of the agent's key. A Secret is in the cluster
+// of the agent's service account. The location of a file is unknown, so a copy of the file counts as a copy of the
+// clusters in the agent's configuration.
+func isRemote(account config.Account, settings sharedSettings) bool {
+	if isDynamic := account.Revision != 0; isDynamic {
+		return true
+	}
+	return settings.keySecret != "" && !account.ServiceAccount
+}

@@ -1,17 +1,22 @@
 package identity
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	typedv1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/retry"
@@ -26,6 +31,9 @@ type Store interface {
 	SaveIfAbsent(ctx context.Context, data []byte) ([]byte, error)
 	// Save replaces the stored data.
 	Save(ctx context.Context, data []byte) error
+	// UpdateReplicas atomically replaces the record of the replicas with the result of mutate, unless that is equal.
+	// The record is separate from the key, so that writing either cannot damage the other. mutate can run repeatedly.
+	UpdateReplicas(ctx context.Context, mutate func(current []byte) []byte) error
 }
 
 // FileStore is a Store backed by a file that only its owner can read.
@@ -72,6 +80,39 @@ func (f FileStore) Save(_ context.Context, data []byte) error {
 	return os.Rename(temporary, string(f))
 }
 
+// UpdateReplicas implements Store. The record is in a second file, which replicas lock.
+func (f FileStore) UpdateReplicas(_ context.Context, mutate func(current []byte) []byte) error {
+	file, err := os.OpenFile(string(f)+".replicas", os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // Closing releases the lock.
+	if err := lockFile(file); err != nil {
+		return err
+	}
+
+	current, err := io.ReadAll(file)
+	if err != nil {
+		return err
+	}
+	next := mutate(current)
+	if bytes.Equal(current, next) {
+		return nil
+	}
+	if _, err := file.WriteAt(next, 0); err != nil {
+		return err
+	}
+	return errors.Join(file.Truncate(int64(len(next))), file.Sync())
+}
+
+// lockFile acquires an exclusive lock. It gives up after a few seconds, because the holder may be frozen.
+func lockFile(file *os.File) error {
+	isBusy := func(err error) bool { return errors.Is(err, syscall.EWOULDBLOCK) }
+	return retry.OnError(wait.Backoff{Steps: 100, Duration: 10 * time.Millisecond, Jitter: 2}, isBusy, func() error {
+		return syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	})
+}
+
 func (f FileStore) writeTemp(data []byte) (string, error) {
 	// os.CreateTemp uses mode 0600, so only the owner can read the key.
 	temporary, err := os.CreateTemp(filepath.Dir(string(f)), ".fairlead-certificate-*")
@@ -87,6 +128,10 @@ func (f FileStore) writeTemp(data []byte) (string, error) {
 
 // secretDataKey is the key of the PEM data in the Secret.
 const secretDataKey = "certificate.pem"
+
+// replicasAnnotation holds the record of the replicas. Every new process changes the record, and some tools restart a
+// pod whenever the data of its Secret changes.
+const replicasAnnotation = "fairlead.io/replicas"
 
 // SecretStore is a Store backed by a Secret, which the agent's service account must be allowed to get and update. If
 // the Secret does not exist, the agent also needs permission to create Secrets.
@@ -138,6 +183,24 @@ func (s *SecretStore) SaveIfAbsent(ctx context.Context, data []byte) ([]byte, er
 // Save implements Store.
 func (s *SecretStore) Save(ctx context.Context, data []byte) error {
 	return s.update(ctx, func([]byte) []byte { return data })
+}
+
+// UpdateReplicas implements Store. It leaves the creation of a deleted Secret to Credential.RepairStore.
+func (s *SecretStore) UpdateReplicas(ctx context.Context, mutate func(current []byte) []byte) error {
+	return s.explainError(retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		secret, err := s.get(ctx)
+		if err != nil {
+			return err
+		}
+		current := secret.Annotations[replicasAnnotation]
+		next := string(mutate([]byte(current)))
+		if next == current {
+			return nil
+		}
+		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, replicasAnnotation, next)
+		_, err = s.secrets.Update(ctx, secret, metav1.UpdateOptions{})
+		return err
+	}))
 }
 
 // update replaces the Secret's data with the result of mutate, and retries on conflicts.

@@ -103,6 +103,7 @@ func TestSecretStore_WorksWithDocumentedRBAC(t *testing.T) {
 	if cert, due := next.Certificate(time.Now()); cert == nil || due {
 		t.Error("the next process finds nothing")
 	}
+	checkReplicasAgree(t, store, 3)
 	checkRepair(t, c, store)
 	check(kube.CoreV1().Secrets(namespace).Delete(ctx, "certificate", metav1.DeleteOptions{}))
 	if repaired, err := c.RepairStore(ctx); !repaired || err != nil {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/catslink"
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/link"
@@ -71,7 +70,7 @@ func (s *Session) buildAccounts(accounts []Account) (map[string]*accountSink, []
 
 			mayRestart: len(a.Declaration.GetUnsetSettings()) > 0,
 		}
-		served = append(served, link.Served{Account: a.Declaration, Records: catslink.Records{Inventory: a.Inventory}})
+		served = append(served, s.toServed(a))
 	}
 	for name, existing := range s.accounts {
 		if a := next[name]; a != nil && a.Inventory == existing.Inventory {

@@ -12,12 +12,12 @@ func (s *Session) keepDatabaseMark(mark []byte) {
 	}
 }
 
-// nextSessionFrame returns the session stream's next frame, and adds the database mark to a Hello. The caller must hold
-// s.mu.
+// nextSessionFrame returns the session stream's next frame, and completes a Hello. The caller must hold s.mu.
 func (s *Session) nextSessionFrame() *linkv1.SessionUp {
 	frame := s.stateMachine.NextSession()
 	if hello := frame.GetHello(); hello != nil {
 		hello.DatabaseMark = s.databaseMark
+		s.describeReplica(hello)
 	}
 	return frame
 }

@@ -81,7 +81,9 @@ func (s *Session) credentialsForConnection(ctx context.Context, address string) 
 	case s.cfg.Plaintext && s.cfg.Trust.CAPin == "":
 		creds.token, err = s.enrollmentToken()
 	default:
-		creds.certificate, err = s.ensureCertificate(ctx, address)
+		if creds.certificate, err = s.ensureCertificate(ctx, address); err == nil {
+			s.registerReplica(ctx)
+		}
 	}
 	if creds.token != "" && s.cfg.ProxyTokenSource == nil {
 		creds.token, creds.legacyToken = "", creds.token

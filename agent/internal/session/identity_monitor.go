@@ -8,7 +8,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -26,11 +25,23 @@ type identityMonitor struct {
 }
 
 // runStoredIdentityChecks verifies that a new pod would find the agent's key and token, until ctx is canceled. It
-// reports only repeated failures.
+// reports only repeated failures. It also keeps the record of the replicas current.
 func (s *Session) runStoredIdentityChecks(ctx context.Context) {
+	ticker := time.NewTicker(storedIdentityCheckInterval)
+	defer ticker.Stop()
 	failures := 0
-	for range wake.Every(ctx, storedIdentityCheckInterval) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wakeReplicaSync:
+			s.syncReplicas(ctx)
+			continue
+		case <-ticker.C:
+		}
+
 		err := s.checkStoredIdentity(ctx)
+		s.syncReplicas(ctx)
 		if err == nil {
 			failures = 0
 			s.identityMonitor.storeError.Store(nil)

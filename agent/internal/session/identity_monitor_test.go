@@ -63,7 +63,8 @@ func TestIdentityProblems_ReportsOverdueRenewal(t *testing.T) {
 func TestStoredIdentityChecks_ReportsOtherKeyInStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := identity.FileStore(filepath.Join(t.TempDir(), "certificate.pem"))
-		s := &Session{cfg: leaveConfig("")}
+		s, err := New(leaveConfig("127.0.0.1:1"), nil)
+		must.NoError(t, err)
 		s.cfg.Credential = newEnrolledCredential(t, store, "token", time.Now())
 		must.NoError(t, os.Remove(string(store)))
 		newEnrolledCredential(t, store, "token", time.Now())

@@ -140,6 +140,7 @@ func (s *Session) handleEvent(n link.Note) {
 			log.Info("account is waiting for its handover", "reason", n.Reason)
 			return
 		}
+		wake.Notify(s.wakeReplicaSync) // Another replica may have replaced the mark that this one has declared.
 		log.Error("bridge rejected the account", "reason", n.Reason)
 	case link.NoteAttached, link.NoteContinued:
 		log.Info("attached", "epoch", n.Epoch, "continues", n.What == link.NoteContinued)

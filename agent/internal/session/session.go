@@ -26,6 +26,9 @@ type Account struct {
 	Inventory   *cats.Inventory
 	Cluster     Cluster
 	Executor    Executor
+	// IsRemote is true if the agent's key is stored apart from the account's cluster. A copy of the agent then reaches
+	// the same cluster, and is a replica.
+	IsRemote bool
 	// ApplySettings is called with the settings of each verdict that accepts the account. It may be nil. After an
 	// error, the account runs no operation and starts no watch. It returns ErrRestarting if the settings are valid.
 	ApplySettings func(settings *linkv1.AccountSettings, inherited *linkv1.Account) error
@@ -122,6 +125,8 @@ type Session struct {
 	lastToken atomic.Pointer[string]
 
 	wakeSessionWriter, wakeInventoryWriter, wakeOperationWriter, wakeActionLoop chan struct{}
+	// wakeReplicaSync makes runStoredIdentityChecks call syncReplicas.
+	wakeReplicaSync chan struct{}
 	// watchWG tracks the goroutines that watch clusters, one for each account.
 	watchWG sync.WaitGroup
 	// handoverSlots is a semaphore that limits concurrent handover checks.
@@ -132,6 +137,7 @@ type Session struct {
 	accounts     map[string]*accountSink
 	// databaseMark is the last mark that a bridge sent. The next bridge needs it to detect a restored database.
 	databaseMark []byte
+	replicas     replicaState
 	// watchCtx is the context of all watches. It is nil before and after Run.
 	watchCtx context.Context
 	// changed is closed whenever the state machine may have changed. That wakes the goroutines that are
@@ -218,6 +224,8 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 		wakeInventoryWriter: make(chan struct{}, 1),
 		wakeOperationWriter: make(chan struct{}, 1),
 		wakeActionLoop:      make(chan struct{}, 1),
+		wakeReplicaSync:     make(chan struct{}, 1),
+		replicas:            replicaState{unchecked: map[string]string{}},
 		state: State{
 			RejectedAccounts: map[string]Rejection{},
 			Problem:          "not connected yet",

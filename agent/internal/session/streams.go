@@ -31,6 +31,9 @@ func (c *connection) readSession(stream agentv1.AgentService_SessionClient, acti
 		if served := frame.GetServedElsewhere(); served != nil {
 			c.session.startupGate.setServedElsewhere(served.GetAccounts())
 		}
+		if check := frame.GetReplicaCheck(); check != nil {
+			c.session.queueReplicaCheck(check)
+		}
 		if v := frame.GetVerdict(); v.GetRemoved() && c.session.onAccountRemoved != nil {
 			c.session.onAccountRemoved(v)
 		}
