@@ -204,7 +204,7 @@ func TestLoad_NotesIgnoredKeysOnce(t *testing.T) {
 	want := []string{
 		"tasks: obsolete: " + reasonNoThrottling,
 		"hub: obsolete: Armory Cloud has been discontinued; set the bridge address in clouddriver.grpc",
-		"kubernetes.serverSideApply.clearManagedFields: obsolete: the agent takes ownership of fields that another field manager applied for Spinnaker, so managed fields do not need to be cleared",
+		"kubernetes.serverSideApply.clearManagedFields: obsolete: as with kubectl, an apply never clears managed fields, so the fields that only another field manager owns stay",
 		"kubernetes.accounts[].cacheThreads (a0, a1, a2, a3, a4, …): obsolete: " + reasonNoPolling,
 		"kubernetes.accounts[].zoneId (a0, a1, a2, a3, a4, …): obsolete: " + reasonDynamicAccountsAPI,
 	}

@@ -168,7 +168,7 @@ func kubernetesKeys() map[string]keySpec {
 	apply := map[string]keySpec{
 		"enabled": supportedKey(typeString),
 		"clearManagedFields": obsoleteKey(typeString,
-			"the agent takes ownership of fields that another field manager applied for Spinnaker, so managed fields do not need to be cleared"),
+			"as with kubectl, an apply never clears managed fields, so the fields that only another field manager owns stay"),
 		"manifestDefaults": obsoleteKey(typeString, "since Kubernetes 1.22, applied manifests do not need default values"),
 	}
 	return map[string]keySpec{

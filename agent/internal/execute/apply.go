@@ -1,7 +1,6 @@
 package execute
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,17 +8,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/api/validation"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/cli-runtime/pkg/resource"
 	kubectlapply "k8s.io/kubectl/pkg/cmd/apply"
 	cmdutil "k8s.io/kubectl/pkg/cmd/util"
-	"k8s.io/kubectl/pkg/util"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -39,17 +32,11 @@ func (r *execution) apply(op *linkv1.Apply) error {
 		}
 		return readErr
 	}
-	var client, server []*resource.Info
-	if op.GetServerSide() {
-		server = infos
-	} else {
-		client, server = r.splitByApplyMode(infos)
+	errs := []error{readErr}
+	for _, info := range infos {
+		errs = append(errs, r.applyResource(op, info))
 	}
-	// If the deploy stage did not request server-side apply, force conflicts. That overwrites other managers' fields,
-	// as client-side apply does.
-	force := op.GetForceConflicts() || !op.GetServerSide()
-	err = aggregateErrors([]error{readErr, r.applyClientSide(op, client), r.applyServerSide(op, server, force)})
-	if err != nil {
+	if err := aggregateErrors(errs); err != nil {
 		return err
 	}
 	objects := objectsOf(infos)
@@ -59,128 +46,30 @@ func (r *execution) apply(op *linkv1.Apply) error {
 	return r.printObjects(objects)
 }
 
-// maxAnnotationBytes is the API server's limit on the total size of a resource's annotations.
-const maxAnnotationBytes = validation.TotalAnnotationSizeLimitB
-
-// splitByApplyMode splits infos into client-side and server-side applies. A resource is applied server-side if the
-// configuration or manifest requests it, or if it is too large for the last-applied annotation.
-func (r *execution) splitByApplyMode(infos []*resource.Info) (client, server []*resource.Info) {
-	for _, info := range infos {
-		if r.isServerSideRequested(info) {
-			server = append(server, info)
-			continue
-		}
-		// An invalid or unnamed manifest also goes to client-side apply, which returns the error for it.
-		if fits, err := canStoreLastApplied(info.Object); err != nil || fits || info.Name == "" {
-			client = append(client, info)
-			continue
-		}
-		server = append(server, info)
-		r.Warn(fmt.Sprintf("using server-side apply for %s because its last applied configuration exceeds the annotation size limit of %d bytes", info.ObjectName(), maxAnnotationBytes))
+// applyResource applies one manifest, and stores the resulting resource in info.
+func (r *execution) applyResource(op *linkv1.Apply, info *resource.Info) error {
+	if op.GetServerSide() {
+		return r.applyServerSide(op, info, op.GetForceConflicts())
 	}
-	return client, server
-}
 
-// isServerSideRequested reports whether the configuration or the manifest requests server-side apply.
-func (r *execution) isServerSideRequested(info *resource.Info) bool {
+	manifest, ok := info.Object.(*unstructured.Unstructured)
+	if !ok {
+		return fmt.Errorf("the manifest for %s has the unexpected type %T", info.Name, info.Object)
+	}
 	if info.Name == "" {
-		return false // Fall back to client-side apply, which returns the error for a missing name.
+		return r.applyClientSide(op, info, manifest) // Client-side apply has kubectl's error for a missing name.
 	}
-	annotation, kind := "", info.Mapping.GroupVersionKind
-	if m, err := meta.Accessor(info.Object); err == nil {
-		annotation = m.GetAnnotations()[config.ServerSideAnnotation]
-	}
-	return r.serverSideApply.Applies(kind.Kind, kind.Group, annotation)
-}
 
-// canStoreLastApplied reports whether object's last applied configuration fits in its annotations.
-func canStoreLastApplied(object runtime.Object) (bool, error) {
-	// GetModifiedConfiguration leaves an empty annotation in its argument, so pass a copy.
-	clone := object.DeepCopyObject()
-	configuration, err := util.GetModifiedConfiguration(clone, false, unstructured.UnstructuredJSONScheme)
-	if err != nil {
-		return false, err
+	kind := info.Mapping.GroupVersionKind
+	if r.serverSideApply.Applies(kind.Kind, kind.Group, manifest.GetAnnotations()[config.ServerSideAnnotation]) {
+		return r.switchToServerSide(op, info, manifest)
 	}
-	size := len(corev1.LastAppliedConfigAnnotation) + len(configuration)
-	if m, err := meta.Accessor(object); err == nil {
-		for name, value := range m.GetAnnotations() {
-			if name != corev1.LastAppliedConfigAnnotation {
-				size += len(name) + len(value)
-			}
-		}
+	if isOversized(manifest) {
+		r.Warn(fmt.Sprintf("using server-side apply for %s because its last applied configuration exceeds the "+
+			"annotation size limit of %d bytes", info.ObjectName(), maxAnnotationBytes))
+		return r.switchToServerSide(op, info, manifest)
 	}
-	return size <= maxAnnotationBytes, nil
-}
-
-// applyServerSide applies infos server-side. It also removes obsolete fields that were applied under another manager
-// name.
-func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, force bool) error {
-	if len(infos) == 0 {
-		return nil
-	}
-	target := targetFieldManager{
-		name: op.GetFieldManager(), operation: metav1.ManagedFieldsOperationApply,
-		adoptsClientSide: !op.GetServerSide(),
-	}
-	target.name = cmp.Or(target.name, defaultServerSideManager)
-	var ready []*resource.Info
-	var errs []error
-	for _, info := range infos {
-		if err := r.prepareServerSide(info, target); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		ready = append(ready, info)
-	}
-	if len(ready) == 0 {
-		return aggregateErrors(errs)
-	}
-	diagnostics := &warningWriter{warn: r.Warn}
-	o, err := r.applyOptions(op, true, force, diagnostics)
-	if err != nil {
-		return err
-	}
-	o.SetObjects(ready)
-	o.PostProcessorFn = nil // Disable kubectl's printing, because execution.apply prints the results.
-	errs = append(errs, o.Run())
-	diagnostics.flush()
-	return aggregateErrors(errs)
-}
-
-func (r *execution) prepareServerSide(info *resource.Info, target targetFieldManager) error {
-	if info.Name == "" {
-		return nil // Skip the preparation. kubectl's apply returns the error for a missing name.
-	}
-	exists, err := r.adoptServerSide(info, target)
-	if err != nil || !target.adoptsClientSide {
-		return err
-	}
-	return emulateClientSide(info.Object, exists)
-}
-
-// emulateClientSide prepares a manifest for a server-side apply that the deploy stage did not request, so that the
-// result matches a client-side apply.
-//
-// It clears the server-generated metadata of a manifest that was exported from a cluster, because only client-side
-// apply tolerates that metadata. It also adds the last-applied annotation unless the annotation is too large.
-// Clouddriver uses the annotation to find an existing version, and the API server keeps it up to date.
-func emulateClientSide(object runtime.Object, exists bool) error {
-	m, err := meta.Accessor(object)
-	if err != nil {
-		return err
-	}
-	m.SetManagedFields(nil)
-	if !exists {
-		m.SetResourceVersion("")
-		m.SetUID("")
-	}
-	if fits, err := canStoreLastApplied(object); err != nil || !fits {
-		annotations := m.GetAnnotations()
-		delete(annotations, corev1.LastAppliedConfigAnnotation)
-		m.SetAnnotations(annotations)
-		return err
-	}
-	return util.CreateApplyAnnotation(object, unstructured.UnstructuredJSONScheme)
+	return r.applyClientSide(op, info, manifest)
 }
 
 // applyOptions builds the options that the equivalent kubectl command line would produce.

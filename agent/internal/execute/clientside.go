@@ -29,46 +29,33 @@ const (
 		"--save-config or kubectl apply. The missing annotation will be patched automatically."
 )
 
-// clientSideApplier applies resources one by one. It follows kubectl's ApplyOptions.applyOneObject and calls the same
-// kubectl functions, but runs the steps itself for two reasons. First, adopting fields (adopt.go) needs the resource as
-// it was before the change. Second, the apply must be retried after it loses a race with another writer.
+// clientSideApplier applies one resource. It follows kubectl's ApplyOptions.applyOneObject and calls the same kubectl
+// functions. It runs the steps itself, because the live resource can require a server-side apply, and because the apply
+// must be retried after it loses a race with another writer.
 type clientSideApplier struct {
 	*execution
 
+	op            *linkv1.Apply
 	options       *kubectlapply.ApplyOptions
 	warningOutput io.Writer
 }
 
-// applyClientSide applies all infos, even if some fail, and stores the resulting resources in infos.
-func (r *execution) applyClientSide(op *linkv1.Apply, infos []*resource.Info) error {
-	if len(infos) == 0 {
-		return nil
-	}
+func (r *execution) applyClientSide(op *linkv1.Apply, info *resource.Info, manifest *unstructured.Unstructured) error {
 	diagnostics := &warningWriter{warn: r.Warn}
-	o, err := r.applyOptions(op, false, false, diagnostics)
+	defer diagnostics.flush()
+	options, err := r.applyOptions(op, false, false, diagnostics)
 	if err != nil {
 		return err
 	}
-	c := clientSideApplier{execution: r, options: o, warningOutput: diagnostics}
-	errs := make([]error, 0, len(infos))
-	for _, info := range infos {
-		errs = append(errs, c.apply(info))
-	}
-	diagnostics.flush()
-	return aggregateErrors(errs)
-}
 
-func (c clientSideApplier) apply(info *resource.Info) error {
-	manifest, ok := info.Object.(*unstructured.Unstructured)
-	if !ok {
-		return fmt.Errorf("the manifest for %s has the unexpected type %T", info.Name, info.Object)
-	}
-	_ = c.options.Recorder.Record(manifest) // Like kubectl, ignore a failure to record the change cause.
+	_ = options.Recorder.Record(manifest) // Like kubectl, ignore a failure to record the change cause.
 	if generated := manifest.GetGenerateName(); info.Name == "" && generated != "" {
 		return fmt.Errorf("from %s: cannot use generate name with apply", generated)
 	}
+
+	c := clientSideApplier{execution: r, op: op, options: options, warningOutput: diagnostics}
 	return c.writeWithValidation(info, func(fieldValidation string) error {
-		helper := newHelper(info, c.options.FieldManager, fieldValidation)
+		helper := newHelper(info, options.FieldManager, fieldValidation)
 		return c.retryOnConflict(func() error { return c.applyOnce(helper, info, manifest.DeepCopy()) })
 	})
 }
@@ -104,32 +91,30 @@ func (c clientSideApplier) applyOnce(
 	if !ok {
 		return fmt.Errorf("the API server returned %T instead of a resource", info.Object)
 	}
+	if wasOversized(live) {
+		// Only the field managers show what the previous deploy set. This apply restores the annotation for the next.
+		return c.switchToServerSide(c.op, info, manifest)
+	}
+
 	if _, ok := live.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; !ok {
 		c.Warn(fmt.Sprintf(missingAnnotationWarning, info.ObjectName(), corev1.LastAppliedConfigAnnotation))
 	}
-	current, modified, err := prepareMerge(live, manifest, c.options.FieldManager)
+	modified, err := util.GetModifiedConfiguration(manifest, true, unstructured.UnstructuredJSONScheme)
 	if err != nil {
 		action := fmt.Sprintf("retrieving modified configuration from:\n%s\nfor:", info.String())
 		return cmdutil.AddSourceToErr(action, info.Source, err)
 	}
 	patcher := &kubectlapply.Patcher{
 		Mapping: info.Mapping, Helper: helper, Overwrite: c.options.Overwrite, OpenAPIV3Root: c.options.OpenAPIV3Root,
-		// Disable kubectl's retries. clientSideApplier.apply retries instead, and rereads the field owners each time.
+		// Disable kubectl's retries, which cannot be canceled. applyClientSide retries instead.
 		Retries: -1,
 	}
-	patch, patched, err := patcher.Patch(current, modified, info.Source, info.Namespace, info.Name, c.warningOutput)
+	patch, patched, err := patcher.Patch(live, modified, info.Source, info.Namespace, info.Name, c.warningOutput)
 	if err != nil {
 		return cmdutil.AddSourceToErr(fmt.Sprintf("applying patch:\n%s\nto:\n%v\nfor:", patch, info), info.Source, err)
 	}
 	_ = info.Refresh(patched, true)
 	kubectlapply.WarnIfDeleting(info.Object, c.warningOutput)
-	if err := c.adoptClientSide(info, c.options.FieldManager); err != nil {
-		if c.ctx.Err() != nil {
-			return err
-		}
-		// Like kubectl, only warn if field ownership cannot be transferred. The apply itself has succeeded.
-		c.Warn(err.Error() + "; the resource was applied, and the next deployment will retry this step")
-	}
 	return nil
 }
 

@@ -1,9 +1,10 @@
 // Package execute runs operations on an account's cluster. Where kubectl's behavior is the specification, its libraries
 // do the work: three-way patches, server-side apply and its migration, manifest parsing, scale, rollouts and top. This
 // package adds cancellation through the operation's context, streaming of lists and logs, structured errors, and
-// adoption of fields that another manager deployed server-side (adopt.go).
+// server-side apply for resources that are too large for client-side apply (serverside.go).
 //
 // Invariants:
+//   - An apply leaves the object that kubectl would leave. This package has no merge of its own.
 //   - Run never panics and never returns nil.
 //   - Nothing that an operation starts outlives Run, and operations share only cached cluster metadata and the
 //     start times of pipeline stages (stages.go).

@@ -44,6 +44,10 @@ func applyAsHelm(manifest string) step {
 	return externalChange(manifest, "apply", "--server-side", "--force-conflicts", "--field-manager=helm", "-f", "-")
 }
 
+func withSpinnakerAnnotations(manifest string) string {
+	return strings.Replace(manifest, `"metadata":{`, `"metadata":{`+spinnakerAnnotations+",", 1)
+}
+
 var redeployScenarios = map[string][]step{
 	"added and removed fields": {
 		apply(configMapWithKeys("", "a")).checkOwners("cm/cm"), apply(configMapWithKeys("", "a", "b")).
@@ -92,6 +96,18 @@ var redeployScenarios = map[string][]step{
 			checkOwners("svc/web"),
 		apply(service, "--server-side=true").checkOwners("svc/web"), apply(serviceOnePort).checkOwners("svc/web"),
 		get("svc", "web"),
+	},
+	"Spinnaker's annotations on another tool's resources": {
+		applyAsHelm(withSpinnakerAnnotations(deployment("web", "i", 0, envAndPorts))),
+		apply(withSpinnakerAnnotations(deployment("web", "j", 0, fewerEnvAndPorts))).checkOwners("deploy/web"),
+		applyAsHelm(spinnakerConfigMap("a", "b")),
+		apply(spinnakerConfigMap("a"), "--server-side=true").checkOwners("cm/cm"),
+	},
+	"ports after one server-side deploy": {
+		apply(withSpinnakerAnnotations(deployment("web", "i", 0, envAndPorts))),
+		apply(withSpinnakerAnnotations(deployment("web", "j", 0, envAndPorts)), "--server-side=true",
+			"--force-conflicts=true"),
+		apply(withSpinnakerAnnotations(deployment("web", "k", 0, envAndPorts))).checkOwners("deploy/web"),
 	},
 	"resources changed by other clients": {
 		apply(deployment("web", "i", 1, envAndPorts)), externalChange("", "scale", "deploy/web", "--replicas=3"),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // object returns the JSON of an object named "web". metadata and fields are lists of JSON members, and may be empty.
@@ -135,6 +136,20 @@ func TestDecide_RestoresProvenanceOnlyWithAChange(t *testing.T) {
 	}
 	if d := change.Decide(decode([]byte(release("1", "C"))), false); d.Action != NoAction || d.State != Restored {
 		t.Errorf("after a deploy of the earlier release, got %+v", d)
+	}
+}
+
+// Without the annotation, a smaller manifest after the rollback would keep the fields that it has dropped.
+func TestUpdateOperation_KeepsOversizedAnnotation(t *testing.T) {
+	oversized := fmt.Sprintf(`"annotations":{%q:"true"}`, link.OversizedAnnotation)
+	before, after := object("ConfigMap", "1", oversized, `"data":{"a":"1"}`),
+		object("ConfigMap", "1", oversized, `"data":{"a":"2"}`)
+	intent := Intent{Manifest: []byte(object("ConfigMap", "1", "", `"data":{"a":"2"}`)), Applies: true}
+
+	op := newChange(before, after, intent).UpdateOperation(decode([]byte(after)), decode([]byte(before)))
+
+	if got := decode(op.GetApply().GetManifests()).Annotation(link.OversizedAnnotation); got != "true" {
+		t.Errorf("got %v, want an apply with the annotation", op)
 	}
 }
 

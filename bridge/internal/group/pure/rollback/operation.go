@@ -6,6 +6,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // This file builds the operations that carry out a Decision.
@@ -26,6 +27,9 @@ func (c Change) UpdateOperation(live, target kube.Object) *linkv1.Operation {
 	target = restorableFields(target)
 	manifest := selectFields(target, decode(c.Intent.Manifest), mergePatch(restorableFields(live), target))
 	manifest = withLastApplied(manifest, nil)
+	if target.Annotation(link.OversizedAnnotation) != "" {
+		manifest = withAnnotationOf(manifest, target, link.OversizedAnnotation) // The agent added it to the manifest.
+	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
 		Manifests: encode(withPreconditions(withIdentity(manifest, live), live)), ServerSide: true,
 		ForceConflicts: true, FieldManager: c.Intent.FieldManager,
