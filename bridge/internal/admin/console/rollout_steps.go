@@ -25,8 +25,9 @@ type rolloutStep struct {
 	Settings string
 	Soak     *soakProgress
 	Cells    cellList
-	// Passed has the clusters that passed the preflight. The page folds a long list, because the waves repeat it.
-	Passed   cellList
+	// Admitted has the clusters that the preflight has not rejected, which includes inconclusive dry runs. The page
+	// folds a long list, because the waves repeat it.
+	Admitted cellList
 	Reasons  reasonList
 	NextStep string
 	// Selected is the cluster that the user selected in this step, or nil.
@@ -41,33 +42,33 @@ type soakProgress struct {
 	IsPaused bool
 }
 
-// IsPassedFolded reports whether the list of the clusters that passed the preflight is closed initially.
-func (s rolloutStep) IsPassedFolded() bool { return len(s.Passed.Cells) > 2*maxNamedCells }
+// IsAdmittedFolded reports whether the list of the admitted clusters is closed initially.
+func (s rolloutStep) IsAdmittedFolded() bool { return len(s.Admitted.Cells) > 2*maxNamedCells }
 
 func waveStepID(index int) string { return fmt.Sprint("wave-", index+1) }
 
 func preflightStep(r *adminv1.Rollout, links rolloutLinks) rolloutStep {
 	step := rolloutStep{ID: preflightStepID, Title: "Preflight", Shape: shapeHealthy}
-	var others, passed []clusterCell
+	var others, admitted []clusterCell
 	for _, m := range r.GetWithoutWave() {
 		others = append(others, links.cell(step.ID, m.GetAccount(), memberMark(r, m)))
 	}
 	for _, wave := range r.GetWaves() {
 		for _, m := range wave.GetMembers() {
-			passed = append(passed, links.cell(step.ID, m.GetAccount(), stateMark{shapeHealthy, "Passed"}))
+			admitted = append(admitted, links.cell(step.ID, m.GetAccount(), stateMark{shapeHealthy, "No rejection"}))
 		}
 	}
 	step.Cells = newCellList("Clusters in no wave", others)
-	step.Passed = newCellList("Clusters that passed the preflight", passed)
-	if step.Passed.Size = "named"; len(passed) > maxDetailedCells {
-		step.Passed.Size = "compact"
+	step.Admitted = newCellList("Clusters without a rejection", admitted)
+	if step.Admitted.Size = "named"; len(admitted) > maxDetailedCells {
+		step.Admitted.Size = "compact"
 	}
-	step.Summary = fmt.Sprintf("%s of %s passed the dry run", formatNumber(len(passed)),
-		pluralize(len(passed)+len(others), "cluster"))
+	step.Summary = fmt.Sprintf("No rejection in %s of %s", formatNumber(len(admitted)),
+		pluralize(len(admitted)+len(others), "cluster"))
 	switch {
-	case len(passed) == 0 && isInProgress(r):
+	case len(admitted) == 0 && isInProgress(r):
 		step.Shape, step.Summary = shapeActive, "Running a dry run in "+pluralize(len(others), "cluster")
-	case len(passed) == 0:
+	case len(admitted) == 0:
 		step.Shape, step.Summary = shapeFailed, "No wave was started"
 	case len(others) > 0:
 		step.Shape = shapeWarning

@@ -114,7 +114,7 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	b.open(path)
 	b.awaitText("#wave-3", "10 healthy, 4 progressing, 4 pending", "4 at a time", "Progressing in 4 clusters")
 	b.awaitText("main", "Running", "by release@example.com in application checkout", "24 of 48 clusters changed",
-		"Wave 3 of 4", "48 of 48 clusters passed the dry run")
+		"Wave 3 of 4", "No rejection in 48 of 48 clusters")
 	b.awaitText("#diff", "46 clusters", "checkout:2.4.0", "checkout:2.4.1", "(shop-us-07, shop-us-12) also have")
 	if got, want := evaluate[string](b, `document.querySelector(".actions a").href`),
 		"https://spinnaker.example.com/#/executions/"+executionOf(id); got != want {

@@ -36,13 +36,13 @@ function describeSoak(rollout: Rollout, wave: Wave): string {
 export function Waves({ view, clusters }: { view: View<'rollout'>; clusters: Cluster[] }) {
   const { rollout, hasVerification } = view;
   if (rollout.waves.length === 0) return null;
-  const passedCount = clusters.length - rollout.withoutWave.length;
+  const admittedCount = clusters.length - rollout.withoutWave.length;
   return (
     <section>
       <div className="fl-line">
         <h6>Waves</h6>
         <span className="fl-muted">
-          {formatNumber(passedCount)} of {pluralize(clusters.length, 'cluster')} passed the preflight
+          Preflight: no rejection in {formatNumber(admittedCount)} of {pluralize(clusters.length, 'cluster')}
         </span>
       </div>
       <Truncated limit={12}>
