@@ -54,7 +54,7 @@ func TestDiffAndDrift_OnRealAPIServers(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, terminal, string){
 		"preview": testPreview, "new": testPreviewOfNewResources, "edits": testDriftFindsEdits,
 		"controllers": testDriftIgnoresControllers, "outdated": testDriftReportsOutdatedState,
-		"serverside": testDriftWithServerSideApply, "secrets": testSecretErrors,
+		"serverside": testDriftWithServerSideApply, "secrets": testSecretErrors, "ports": testMovedNodePort,
 	} {
 		// Each test has a group and a namespace with its own name.
 		t.Run(name, func(t *testing.T) {

@@ -132,16 +132,18 @@ const nextVersionSuffix = "-vnext"
 // previewPlan compares each manifest of a plan with its live object. reused is the result of
 // versionSurvey.reusedVersions.
 func (c *memberComparison) previewPlan(original *plan.Plan, reused map[string]string) {
-	p := &plan.Plan{Steps: slices.Clone(original.Steps)}
-	slices.SortStableFunc(p.Steps, func(a, b plan.Step) int {
-		return cmp.Or(deployRank(a.Ref)-deployRank(b.Ref), strings.Compare(a.Ref.Key(), b.Ref.Key()))
-	})
+	steps := slices.Clone(original.Steps)
+	slices.SortStableFunc(steps, func(a, b plan.Step) int { return deployRank(a.Ref) - deployRank(b.Ref) })
 	// deployedNames maps the key of each object to its name in the cluster, which may have a version.
 	deployedNames := map[string]string{}
-	for i, step := range p.Steps {
-		result, name := c.previewStep(p, i, reused, deployedNames)
+	var changes []plan.Change
+	for _, step := range steps {
+		result, name := c.previewStep(step, changes, reused, deployedNames)
 		if c.problem.ReasonCode != "" {
 			return
+		}
+		if mayChange(result) {
+			changes = append(changes, plan.Change{Step: step})
 		}
 		if deployedNames[step.Ref.Key()] = name; step.Ref.Name == "" {
 			step.Ref.Name = step.Manifest.NestedObject("metadata").StringField("generateName") + "*"
@@ -152,24 +154,44 @@ func (c *memberComparison) previewPlan(original *plan.Plan, reused map[string]st
 	}
 }
 
-// deployRank orders objects so that each one comes after the objects that it can refer to.
-func deployRank(ref kube.Ref) int {
-	switch {
-	case ref.HasKind("namespace", "customResourceDefinition"):
-		return 0
-	case ref.HasKind("horizontalpodautoscaler"):
-		return 3
-	case ref.IsWorkload() || ref.HasKind("cronJob"):
-		return 2
+// mayChange reports whether a step with a result may change its object. A step that fails changes nothing.
+func mayChange(r diff.Result) bool {
+	if r.Action == diff.Unknown {
+		return r.ReasonCode == reasoncode.NoDryRunResult
 	}
-	return 1
+	return r.Action != diff.Unchanged
 }
 
-// previewStep returns the effect of step i, and the name that its object would have. The name is empty if it is
-// unknown.
-func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedNames map[string]string) (diff.Result,
-	string) {
-	step := p.Steps[i]
+// deployOrder lists the kinds in the order of KubernetesHandler.DeployPriority. Clouddriver applies all other kinds
+// last, and keeps the order of the manifests within each line.
+var deployOrder = [][]string{
+	{"namespace"},
+	{"role", "clusterRole"},
+	{"roleBinding", "clusterRoleBinding", "customResourceDefinition"},
+	{"serviceAccount", "storageClass", "persistentVolume", "mutatingWebhookConfiguration",
+		"validatingWebhookConfiguration"},
+	{"configMap", "secret", "persistentVolumeClaim"},
+	{"service", "ingress", "networkPolicy"},
+	{"apiService"},
+	{"limitRange", "podDisruptionBudget"},
+	{"deployment", "replicaSet", "statefulSet", "daemonSet", "cronJob", "job", "pod"},
+	{"horizontalpodautoscaler"},
+}
+
+func deployRank(ref kube.Ref) int {
+	kind := kube.NormalizeKind(ref.Kind)
+	for rank, kinds := range deployOrder {
+		if slices.Contains(kinds, kind) {
+			return rank
+		}
+	}
+	return len(deployOrder)
+}
+
+// previewStep returns the effect of a step that follows the given changes, and the name that its object would have.
+// The name is empty if it is unknown.
+func (c *memberComparison) previewStep(step plan.Step, earlier []plan.Change,
+	reused, deployedNames map[string]string) (diff.Result, string) {
 	if versions := c.versions[step.Ref.Key()]; versions != nil && versions.failure != nil {
 		return *versions.failure, ""
 	}
@@ -205,10 +227,15 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 		// The update may have failed on an immutable field, so validate the manifest as a new object. The API server
 		// checks the name last.
 		if _, a = c.dryRun(plan.AsCreate(op)); a.FailedWith("AlreadyExists") {
-			a = member.Inconclusive(c.member)
+			a = member.Success(c.member)
 		}
 	}
-	if !a.OK() && !a.IsDryRunUnsupported() && !dependsOnEarlierStep(p, i, a, c.results) {
+	failure := a
+	if !a.OK() && !a.IsDryRunUnsupported() {
+		sent := plan.Step{Op: op, Ref: step.Ref, Manifest: step.Manifest}
+		a = c.client.ReviewDryRunFailure(c.ctx, sent, earlier, failure)
+	}
+	if !a.OK() && !a.IsDryRunUnsupported() {
 		r := c.recordFailure(a, step.MayTouchSecret)
 		if a.FailedWith("Invalid") || a.FailedWith("BadRequest") || a.FailedWith("Forbidden") {
 			r.Note = "the dry run was rejected: " + r.Note
@@ -222,6 +249,10 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 		name = step.Ref.Name + nextVersionSuffix
 	case isReplaced && r.Action == diff.Updated:
 		r.Action = diff.Recreated
+	}
+	if a.Inconclusive {
+		r.Note += "; inconclusive, because an earlier manifest may resolve this rejection: " +
+			c.recordFailure(failure, step.MayTouchSecret).Note
 	}
 	return r, name
 }
@@ -251,17 +282,4 @@ func deployOperation(step plan.Step, exists bool) (*linkv1.Operation, error) {
 		apply.ServerSide, apply.ForceConflicts = true, serverSide == "force-conflicts"
 	}
 	return plan.WithManifest(op, step.Manifest)
-}
-
-// dependsOnEarlierStep reports whether the dry run of step i failed only because an earlier step has not run, such as
-// the step that creates its namespace or updates its CRD.
-func dependsOnEarlierStep(p *plan.Plan, i int, a member.Result, results []resourceResult) bool {
-	earlier, found := p.FindCRDStep(i)
-	changes := func(r resourceResult) bool {
-		return r.ref == earlier.Ref && r.result.Action != diff.Unchanged && r.result.Action != diff.Unknown
-	}
-	if !found || !slices.ContainsFunc(results, changes) {
-		earlier, found = p.MissingDependency(i, a.ErrorMessage(nil))
-	}
-	return found && a.Outcome.GetState() == linkv1.Outcome_STATE_DONE && slices.ContainsFunc(results, changes)
 }

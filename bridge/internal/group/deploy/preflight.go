@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"strconv"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
@@ -29,6 +30,9 @@ type preflight struct {
 	revisions *revisionFinder
 	// earlierAttempts has an entry for each member that an earlier attempt of the same change has reached.
 	earlierAttempts map[string]history.Attempt
+	// isStrict is SyncRequest.HasStrictPreflight.
+	isStrict     bool
+	inconclusive inconclusiveSteps
 }
 
 // dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
@@ -72,7 +76,7 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *his
 		}
 		a, expected := responses.dryRun, responses.expected
 		if !a.OK() {
-			a = pf.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
+			a = pf.reviewFailure(ctx, step, p.Steps[:i], changes, a)
 		}
 		if !a.OK() {
 			return pf.stepFailure(account, step, a)
@@ -84,7 +88,7 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *his
 		}
 		changes.addStep(ctx, step, expected, a)
 	}
-	return pf.dryRunVerifications(ctx, account, detail)
+	return pf.dryRunVerifications(ctx, account, changes)
 }
 
 // stepResponses has a member's responses for one step.
@@ -98,7 +102,7 @@ type stepResponses struct {
 
 // queryStep reads the object of a step and dry-runs the step. It reports whether the member has responded.
 //
-// A dry run changes nothing, so the steps of a plan are independent.
+// A dry run changes nothing, so the steps of a plan can be sent together.
 func (pf *preflight) queryStep(ctx context.Context, client member.Client, account string,
 	step plan.Step) (r stepResponses, ok bool) {
 	if needsBaseline(step) {
@@ -110,7 +114,7 @@ func (pf *preflight) queryStep(ctx context.Context, client member.Client, accoun
 		}
 	}
 	if r.dryRun = pf.dryRunStep(ctx, client, account, step); r.dryRun.OK() && step.Manifest != nil {
-		r.expected, _ = r.dryRun.DecodeObject() // An inconclusive dry run has no output.
+		r.expected, _ = r.dryRun.DecodeObject() // A success that stands for a failure has no output.
 	}
 	if r.object == nil && r.expected != nil && !wasCreatedByDryRun(r.expected) {
 		live, a := client.InVersionOf(r.expected).GetObject(ctx, account, member.NewGet(step.Ref))
@@ -136,8 +140,10 @@ func (pf *preflight) dryRunStep(ctx context.Context, client member.Client, accou
 		// update, which fails for immutable fields. AlreadyExists counts as a success, because the API server checks
 		// the name only after validation and admission.
 		if a = pf.dryRunOp(ctx, client, account, plan.AsCreate(step.Op)); a.FailedWith("AlreadyExists") {
-			return member.Inconclusive(account)
+			return member.Success(account)
 		}
+	case step.IsTrafficPatch && a.IsNotFound(): // The pod has terminated since it was listed.
+		return member.Success(account)
 	}
 	return a
 }
@@ -148,21 +154,39 @@ func (pf *preflight) dryRunOp(ctx context.Context, client member.Client, account
 }
 
 // dryRunVerifications checks that each verification Job can be created after the change, and that it can be read.
-func (pf *preflight) dryRunVerifications(ctx context.Context, account string,
-	detail *history.MemberDetail) rollout.Result {
+func (pf *preflight) dryRunVerifications(ctx context.Context, account string, changes *memberDiff) rollout.Result {
 	p := pf.Plans[account]
-	for i, step := range p.Verifications {
+	for _, step := range p.Verifications {
 		a := pf.dryRunOp(ctx, pf.client, account, step.Op)
 		if a.OK() {
 			_, a = pf.client.WithRepeatedReads().Get(ctx, account, step.Ref)
 		} else {
-			a = pf.ignoreSpuriousFailure(ctx, &plan.Plan{Steps: p.AllSteps()}, len(p.Steps)+i, detail, a)
+			a = pf.reviewFailure(ctx, step, p.Steps, changes, a)
 		}
 		if !a.OK() {
 			return pf.stepFailure(account, step, a)
 		}
 	}
 	return rollout.Result{Code: rollout.Success}
+}
+
+// reviewFailure returns an inconclusive result instead of a failed dry run that does not predict the real change.
+func (pf *preflight) reviewFailure(ctx context.Context, step plan.Step, earlier []plan.Step, changes *memberDiff,
+	failure member.Result) member.Result {
+	message := failure.ErrorMessage(nil)
+	var pending []plan.Change
+	for _, other := range earlier {
+		if changes.mayChange(other.Ref) {
+			isAwaited := strings.Contains(message, strconv.Quote(other.Ref.Name)+" not found")
+			pending = append(pending, plan.Change{Step: other, IsUnrelated: pf.isStrict && !isAwaited})
+		}
+	}
+
+	a := pf.client.ReviewDryRunFailure(ctx, step, pending, failure)
+	if a.Inconclusive {
+		pf.inconclusive.add(changes.member, step.Ref)
+	}
+	return a
 }
 
 func (pf *preflight) stepFailure(account string, step plan.Step, a member.Result) rollout.Result {
@@ -216,53 +240,4 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 func versionCollisionProblem(step plan.Step) rollout.Problem {
 	return rollout.Problemf(reasoncode.VersionConflict,
 		"version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
-}
-
-// ignoreSpuriousFailure returns a success instead of a dry run failure that does not predict a failure of the real
-// change.
-func (pf *preflight) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *history.MemberDetail,
-	a member.Result) member.Result {
-	step, message := p.Steps[i], a.ErrorMessage(nil)
-	if a.Outcome.GetState() != linkv1.Outcome_STATE_DONE {
-		return a
-	}
-	// Ignore two failures: the API server rejects every dry run that reaches an admission webhook with side effects,
-	// and the pod of a traffic patch may have terminated.
-	if strings.Contains(message, "does not support dry run") || step.IsTrafficPatch && a.IsNotFound() {
-		return member.Inconclusive(a.Member)
-	}
-	if definition, found := p.FindCRDStep(i); found {
-		t := detail.Objects[definition.Ref.Key()]
-		if t.FingerprintBefore == nil || t.ExpectedFingerprint == nil ||
-			t.FingerprintBefore.FullHash != t.ExpectedFingerprint.FullHash {
-			// The failure is not meaningful, because the plan first creates or updates the object's CRD.
-			return member.Inconclusive(a.Member)
-		}
-	}
-	dependency, found := p.MissingDependency(i, message)
-	switch {
-	case !found:
-		return a
-	case dependency.Ref.HasKind("namespace") && step.Manifest != nil:
-		return pf.validateInDefaultNamespace(ctx, a.Member, step)
-	}
-	return member.Inconclusive(a.Member)
-}
-
-// validateInDefaultNamespace validates a manifest whose namespace does not exist yet, with a dry run in the default
-// namespace. Only schema errors count, because permissions, quotas and policies differ between namespaces.
-func (pf *preflight) validateInDefaultNamespace(ctx context.Context, account string, step plan.Step) member.Result {
-	if step.Manifest.NestedObject("metadata") == nil {
-		return member.Inconclusive(account)
-	}
-	op, err := plan.WithManifest(plan.AsCreate(step.Op), step.Manifest.With("default", "metadata", "namespace"))
-	if err != nil {
-		return member.Result{Member: account, Err: err}
-	}
-	op.GetCreate().Namespace = ""
-	a := pf.dryRunOp(ctx, pf.client, account, op)
-	if (a.FailedWith("Invalid") || a.FailedWith("BadRequest")) && !strings.Contains(a.ErrorMessage(nil), "denied") {
-		return a
-	}
-	return member.Inconclusive(account)
 }

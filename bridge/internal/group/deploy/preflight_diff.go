@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -86,7 +87,14 @@ func (m *memberDiff) setLive(ref kube.Ref, live kube.Object) {
 	o.live, o.wasRead = live, true
 }
 
-// addStep records the effect of a step whose dry run passed. expected is the object that the dry run returned, or nil.
+// mayChange reports whether the steps so far may change an object.
+func (m *memberDiff) mayChange(ref kube.Ref) bool {
+	o := m.objects[ref.Key()]
+	return o == nil || o.result.Action != diff.Unchanged
+}
+
+// addStep records the effect of a step whose dry run passed or was inconclusive. expected is the object that the dry
+// run returned, or nil.
 func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected kube.Object, a member.Result) {
 	// The dry run of a patch or an undo prints only kubectl's result line.
 	isNoOp := step.Manifest == nil &&
@@ -97,7 +105,8 @@ func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected kube.
 			Note: "traffic labels"}
 		return
 	}
-	switch o := m.object(step.Ref); {
+	o := m.object(step.Ref)
+	switch {
 	case step.Op.GetDelete() != nil && a.Inconclusive:
 		o.result = diff.Result{Action: diff.Deleted, Note: "if it exists; " + diff.NoteNoResult}
 	case step.Op.GetDelete() != nil:
@@ -115,6 +124,9 @@ func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected kube.
 		o.expected, o.result = expected, diff.ManifestResult(step, o.live, expected, diff.Public)
 	default:
 		o.addModification(step.Op)
+	}
+	if a.Inconclusive {
+		o.result.Note = cmp.Or(o.result.Note, diff.NoteNoResult)
 	}
 }
 

@@ -43,6 +43,8 @@ type rolloutRequest struct {
 	hasStageTimeout bool
 	// isSync is true if the plans come from the desired state. A sync stops if it conflicts with another rollout.
 	isSync bool
+	// hasStrictPreflight is SyncRequest.HasStrictPreflight.
+	hasStrictPreflight bool
 	// interruptedSyncs is SyncRequest.Interrupted.
 	interruptedSyncs map[string]capture.Attempt
 

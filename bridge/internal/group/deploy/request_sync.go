@@ -17,6 +17,9 @@ type SyncRequest struct {
 	ID          string
 	RequestedAt time.Time
 	DryRun      bool
+	// HasStrictPreflight is true if a denial counts although an earlier step might lift it. A step that only waits for
+	// an earlier object to exist is still inconclusive.
+	HasStrictPreflight bool
 	// Interrupted has the attempt that the sync repeats in each member.
 	Interrupted map[string]capture.Attempt
 	// OnRecorded is called once the rollout is in the journal.
@@ -38,7 +41,7 @@ type SyncOutcome struct {
 func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, error) {
 	req := rolloutRequest{Set: s.Set, id: s.ID, verb: history.SyncVerb, requestedAt: s.RequestedAt, isSync: true,
 		commandID: []byte(history.SyncVerb), onRecorded: s.OnRecorded, admitChange: s.Admit,
-		interruptedSyncs: s.Interrupted}
+		interruptedSyncs: s.Interrupted, hasStrictPreflight: s.HasStrictPreflight}
 	req.setTarget(ctx)
 	c := d.newCoordinator(ctx, req)
 	run := c.start

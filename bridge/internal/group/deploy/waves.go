@@ -22,6 +22,8 @@ type wavePlanner struct {
 	assignment groupspec.WaveAssignment
 	// runsNewRevision reports whether a member has pods of a new revision after the change.
 	runsNewRevision func(member string) bool
+	// concludePreflight is preflight.conclude.
+	concludePreflight func(members []string) (warnings []string, err error)
 	// soaks is false if the rollout leaves nothing running that a soak could check.
 	soaks bool
 	// isUndo is true if the rollout restores an earlier revision. A missing canary must not block that recovery.
@@ -38,7 +40,8 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 	all, _ := c.Directory.Accounts.List()
 	assignment, err := registry.AssignWaves(c.Spec, registry.MembersOf(c.Spec, all))
 	planner := wavePlanner{spec: c.Spec, assignment: assignment, isUndo: c.isUndo(),
-		runsNewRevision: c.preflight.revisions.runsNewRevision, warnings: c.undo.warnings()}
+		runsNewRevision: c.preflight.revisions.runsNewRevision, warnings: c.undo.warnings(),
+		concludePreflight: c.preflight.conclude}
 	onlyVerifies := c.HasVerification() && !c.HasStep(func(string, plan.Step) bool { return true })
 	if planner.isUndo || onlyVerifies { // Rolling back an undo would reinstall the version that it removes.
 		c.tracker.detail.AutoRollback = false
@@ -65,13 +68,18 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 
 // planWaves implements rollout.Config.PlanWaves.
 func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePlan, err error) {
-	result.Warnings = slices.Clone(p.warnings)
 	var passed []string
 	for _, m := range members {
 		if m.Phase == rollout.Pending {
 			passed = append(passed, m.Name)
 		}
 	}
+	warnings, err := p.concludePreflight(passed)
+	if err != nil {
+		return rollout.WavePlan{}, err
+	}
+	result.Warnings = slices.Concat(p.warnings, warnings)
+
 	remaining, totalSoak := len(passed), time.Duration(0)
 	for _, wave := range p.assignment.Split(passed) {
 		remaining -= len(wave.Members)

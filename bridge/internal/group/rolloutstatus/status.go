@@ -33,7 +33,8 @@ type Status struct {
 	Diff *diff.Report
 	// Rollback is nil unless the rollout has been, is being, or is about to be rolled back.
 	Rollback *rollback.Report
-	// Waves has the settings and the soak of each wave. WaveWarnings names the chosen waves that were left out.
+	// Waves has the settings and the soak of each wave. WaveWarnings names the chosen waves that were left out, and
+	// the inconclusive dry runs.
 	Waves        []rollout.Wave
 	WaveWarnings []string
 	// AbortEffect is what an abort would do now. It is empty if that is unknown or nothing is running.

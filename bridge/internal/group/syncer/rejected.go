@@ -15,9 +15,11 @@ import (
 // This file keeps an object that a member rejects from blocking unrelated applications.
 
 // planMembers sets the plans of a request. While they cover several applications, it dry-runs them and skips what is
-// rejected, because one rejection fails the preflight of the whole rollout.
+// rejected, because one rejection fails the preflight of the whole rollout. That preflight is strict, because a step
+// that fails in a wave would block the other applications too. Once only one application is left, its canary decides.
 func (p *planner) planMembers(ctx context.Context, req deploy.SyncRequest, items [][]*item) error {
 	req.DryRun = true
+	req.HasStrictPreflight = true
 	for {
 		// Repeat this check each time, because a member whose repair was just skipped no longer confirms a release.
 		if !p.isAutomatic() && !p.overwrite {

@@ -1,37 +1,67 @@
 package plan
 
-import (
-	"strconv"
-	"strings"
+// Rejection is what an API server has examined when it rejects a step. It determines which other objects matter.
+type Rejection int
+
+const (
+	// InvalidRequest is about the step itself, such as a malformed manifest, an immutable field or an unknown kind.
+	InvalidRequest Rejection = iota
+	// MissingObject means that the step's object, its namespace or the role that it binds does not exist.
+	MissingObject
+	// MissingPermission is a denial by RBAC.
+	MissingPermission
+	// NotAdmitted comes from a check that can examine any object: admission control, or the allocation of a port or an
+	// address.
+	NotAdmitted
 )
 
-// MissingDependency checks whether the dry run of step i failed only because an earlier step has not created its object
-// yet, such as a namespace or a service account. If so, it returns that earlier step. A dry run creates nothing, so
-// such a failure does not predict a failure of the real change.
-func (p *Plan) MissingDependency(i int, message string) (Step, bool) {
-	message = strings.ToLower(message)
-	for _, earlier := range p.Steps[:i] {
-		if earlier.Manifest == nil {
-			continue
-		}
-		kind, name := strings.ToLower(earlier.Manifest.StringField("kind")), strings.ToLower(earlier.Ref.Name)
-		notFound := strings.Contains(message, strconv.Quote(name)+" not found") &&
-			(strings.Contains(message, kind) || earlier.Ref == p.Steps[i].Ref && p.Steps[i].Manifest == nil)
-		if notFound || strings.Contains(message, "no "+kind+" with name "+name+" was found") {
-			return earlier, true
-		}
-	}
-	return Step{}, false
+// Change is a step that may change its object.
+type Change struct {
+	Step
+
+	// IsUnrelated is true if RBAC and admission control are assumed to judge the later step regardless of this change.
+	IsUnrelated bool
 }
 
-// FindCRDStep returns the earlier step that applies the CustomResourceDefinition for the object of step i.
-func (p *Plan) FindCRDStep(i int) (Step, bool) {
-	for _, earlier := range p.Steps[:i] {
-		if earlier.Ref.HasKind("customResourceDefinition") && earlier.Manifest.Defines(p.Steps[i].Ref) {
-			return earlier, true
-		}
+// MayResolve reports whether a later step could succeed after the change, although its dry run was rejected. A dry run
+// stores nothing, so the API server has judged that step without the change.
+func (c Change) MayResolve(rejection Rejection, later Step) bool {
+	// The manifest of a recreated object was also validated as a new object, so its delete makes no difference.
+	isSameObject := c.Ref.Key() == later.Ref.Key() && !later.IsRecreate
+	if isSameObject || c.affectsValidationOf(later) {
+		return true
 	}
-	return Step{}, false
+
+	switch rejection {
+	case MissingObject:
+		return c.IsNamespaceOf(later) || c.isRoleOf(later)
+	case MissingPermission: // Controllers bind roles in a new namespace.
+		mayGrant := c.Ref.HasKind("role", "clusterRole", "roleBinding", "clusterRoleBinding") || c.IsNamespaceOf(later)
+		return mayGrant && !c.IsUnrelated
+	case NotAdmitted:
+		return !c.IsUnrelated
+	default:
+		return false
+	}
+}
+
+// affectsValidationOf reports whether the step may define the kind of another step, or rewrite its manifest.
+func (s Step) affectsValidationOf(other Step) bool {
+	if s.Ref.HasKind("customResourceDefinition") {
+		return s.Manifest.Defines(other.Ref)
+	}
+	return s.Ref.HasKind("apiService", "mutatingWebhookConfiguration")
+}
+
+// IsNamespaceOf reports whether the step's object may be the namespace of another step. A step without a namespace uses
+// the member's default namespace, which can have any name.
+func (s Step) IsNamespaceOf(other Step) bool {
+	return s.Ref.HasKind("namespace") && (other.Ref.Namespace == s.Ref.Name || other.Ref.Namespace == "")
+}
+
+func (s Step) isRoleOf(binding Step) bool {
+	return s.Ref.HasKind("role", "clusterRole") &&
+		binding.Manifest.NestedObject("roleRef").StringField("name") == s.Ref.Name
 }
 
 // IndependentSteps returns the index first, and the indexes of the following steps that may run at the same time. Only

@@ -180,27 +180,3 @@ func TestRef_KeySeparatesAPIGroups(t *testing.T) {
 		}
 	}
 }
-
-func TestPlan_FindsDependenciesInEarlierSteps(t *testing.T) {
-	p := planOf(t, apply+manifest("v1", "Namespace", "shop", ""), apply+manifest("v1", "ServiceAccount", "web", ""),
-		apply+manifest("scheduling.k8s.io/v1", "PriorityClass", "high", ""),
-		apply+manifest("apiextensions.k8s.io/v1", "CustomResourceDefinition", "widgets.example.com",
-			`,"spec":{"group":"example.com","names":{"kind":"Widget"}}`),
-		apply+manifest("example.com/v1", "Widget", "a", ""), apply+manifest("other.com/v1", "Widget", "a", ""))
-	for message, want := range map[string]string{
-		`namespaces "shop" not found`: "shop", `serviceaccount "web" not found`: "web",
-		"no PriorityClass with name high was found": "high", `namespaces "web" not found`: "", "exceeded quota": "",
-	} {
-		if step, _ := p.MissingDependency(4, message); step.Ref.Name != want {
-			t.Errorf("%s: got %q, want %q", message, step.Ref.Name, want)
-		}
-	}
-	if _, found := p.MissingDependency(0, `namespaces "shop" not found`); found {
-		t.Error("a step depends on itself")
-	}
-	for i := range p.Steps {
-		if _, found := p.FindCRDStep(i); found != (i == 4) {
-			t.Errorf("step %d: has a definition = %t", i, found)
-		}
-	}
-}
