@@ -3,6 +3,7 @@ package group
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -209,6 +210,12 @@ func TestRollout_NeverOverwritesVersion(t *testing.T) {
 		expectText(t, w.rollOut(t, deployStage(version("1"))), "shop-01: version a-v001 already exists")
 		w.expect(t, "configmap/n/a-v001", "- other -", dataField)
 	})
+	runWithFixture(t, "unless a user names it", func(t *testing.T, w *fixture) {
+		w.kubectl("shop-01", version("other"))
+		_, problem := w.run(t, version("1").op(), true)
+		expectText(t, problem, "")
+		w.expect(t, "configmap/n/a-v001", "1 1 1", dataField)
+	})
 	runWithFixture(t, "during the rollout", func(t *testing.T, w *fixture) {
 		w.setBehavior("shop-00", crashingImage)
 		ended := w.start(t, deployStage(version("1"), applyWeb("1")))
@@ -269,6 +276,44 @@ func TestPlanningRead_SharesListsOfDeploy(t *testing.T) {
 		_, _, problem = w.planningRead(t, "Deploy", "", "get configMap")
 		expectText(t, problem, "shop-01: its agent is not connected")
 	})
+}
+
+func TestPlanningRead_ShowsEveryNameThatNextVersionCouldTake(t *testing.T) {
+	version := func(v string) string { return versioned(configMap("a", "1"), v) }
+	foreign := func(name string) string { return configMap(name, "1") }
+	for name, c := range map[string]struct {
+		existing []string
+		// want reports for each version that Clouddriver sees whether it may be reused.
+		want map[string]bool
+	}{
+		"version without the label": {[]string{version("v000")}, map[string]bool{"a-v000": true}},
+		"foreign first name":        {[]string{foreign("a-v000")}, map[string]bool{"a-v000": false}},
+		"foreign next names": {[]string{version("v008"), foreign("a-v010"), foreign("a-v009")},
+			map[string]bool{"a-v008": true, "a-v009": false, "a-v010": false}},
+		"foreign names that are not next": {[]string{version("v001"), foreign("a-v000"), foreign("a-v2024")},
+			map[string]bool{"a-v001": true}},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			for _, manifest := range c.existing {
+				w.kubectl("shop-01", applyCommand(manifest))
+			}
+
+			output, _, problem := w.planningRead(t, "Deploy", "", "get configMap -l=team=shop")
+			expectText(t, problem, "")
+			items, err := kube.DecodeManifests([]byte(output))
+			must.NoError(t, err)
+
+			got := map[string]bool{}
+			for _, item := range items {
+				if item.IsVersioned() && item.Annotation("artifact.spinnaker.io/type") != "" {
+					got[item.Ref().Name] = item.LastApplied() != nil
+				}
+			}
+			if !maps.Equal(got, c.want) {
+				t.Errorf("got the versions %v, want %v", got, c.want)
+			}
+		})
+	}
 }
 
 func TestPlanningRead_ReadsFromMember(t *testing.T) {

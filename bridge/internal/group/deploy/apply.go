@@ -190,7 +190,7 @@ func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply
 		// In a resumed rollout, the difference may be a change that the previous owner made.
 		maybeOwnChange := a.Resumed && (t.ExpectedFingerprint == nil || step.IsRecreate)
 		switch {
-		case diff.IsOtherVersion(live, step.Manifest):
+		case ap.HasVersionCollision(step, live):
 			return rollout.Result{Code: rollout.Conflict, Problem: versionCollisionProblem(step)}
 		case step.Ref.IsController() && !unchanged && !maybeOwnChange && !overlapped:
 			return rollout.Result{Code: rollout.Conflict,

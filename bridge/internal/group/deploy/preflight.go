@@ -221,7 +221,7 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	if !a.OK() {
 		return pf.stepFailure(account, step, a), false
 	}
-	if diff.IsOtherVersion(live, step.Manifest) {
+	if pf.HasVersionCollision(step, live) {
 		return pf.tracker.stepFailure(account, step, versionCollisionProblem(step)), false
 	}
 	t := history.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live))}

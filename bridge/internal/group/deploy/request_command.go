@@ -38,6 +38,7 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 		// Clouddriver allows for a command.
 		resumable: resumption.SendToken != nil, skipLastWaveHealthCheck: resumption.SendToken != nil,
 	}
+	req.HasExplicitNames = !req.resumable // Only Clouddriver resumes a command.
 	_, req.verb, req.target = operations.VerbAndTarget(ctx, op)
 	var existing *journal.Record
 	var err error

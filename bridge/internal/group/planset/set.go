@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/annotations"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
@@ -37,6 +38,8 @@ type Set struct {
 	NewMemberPlan *plan.Plan
 	// ReplanEachWave is true if the plans depend on live objects, so that each wave needs new plans.
 	ReplanEachWave bool
+	// HasExplicitNames is true if a user has named the objects, instead of Clouddriver choosing their versions.
+	HasExplicitNames bool
 }
 
 // MemberPlan is a member's plan, or the reason why it has none.
@@ -73,6 +76,12 @@ func (s *Set) HasStep(matches func(member string, step plan.Step) bool) bool {
 		return !p.PlanningFailed() &&
 			slices.ContainsFunc(p.Steps, func(step plan.Step) bool { return matches(member, step) })
 	})
+}
+
+// HasVersionCollision reports whether a step would overwrite different content with a version that was chosen as
+// unused. live can be nil.
+func (s *Set) HasVersionCollision(step plan.Step, live kube.Object) bool {
+	return !s.HasExplicitNames && diff.IsOtherVersion(live, step.Manifest)
 }
 
 // HasVerification reports whether the plan of any member has a verification Job.

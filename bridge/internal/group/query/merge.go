@@ -32,11 +32,20 @@ func visitItems(results []member.Result, visit func(account string, item kube.Ob
 	return nil
 }
 
-// mergeLists returns the union of the members' lists, with one item for each object.
+// mergeLists returns the result of mergeItems as a list.
+func (q *Reader) mergeLists(ctx context.Context, spec *groupspec.Spec, results []member.Result) ([]byte, error) {
+	items, err := q.mergeItems(ctx, spec, results)
+	if err != nil {
+		return nil, err
+	}
+	return kube.EncodeList(items)
+}
+
+// mergeItems returns the union of the members' lists, with one item for each object.
 //
 // If an object's content differs between members, its item has no last-applied annotation. Clouddriver reuses a version
 // whose annotation equals the new manifest, so removing the annotation makes Clouddriver create a new version.
-func (q *Reader) mergeLists(ctx context.Context, spec *groupspec.Spec, results []member.Result) ([]byte, error) {
+func (q *Reader) mergeItems(ctx context.Context, spec *groupspec.Spec, results []member.Result) ([]kube.Object, error) {
 	indexes, items := map[string]int{}, []kube.Object{}
 	err := visitItems(results, func(account string, item kube.Object) {
 		if spec.Substitute && item.IsVersioned() &&
@@ -64,10 +73,7 @@ func (q *Reader) mergeLists(ctx context.Context, spec *groupspec.Spec, results [
 			kept["creationTimestamp"] = created
 		}
 	})
-	if err != nil {
-		return nil, err
-	}
-	return kube.EncodeList(items)
+	return items, err
 }
 
 // restoreTemplate replaces the last applied manifest of a version with its template, or removes it if the member's

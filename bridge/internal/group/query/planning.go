@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
@@ -19,8 +18,6 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
-
-var versionedNamePattern = regexp.MustCompile(`^(.+)-v\d{3,}$`)
 
 // PlanningRead runs a read that Clouddriver makes while the plugin computes the plan
 // for a member. The read normally goes to that member. The lists that a deploy reads are an exception: Clouddriver
@@ -42,6 +39,9 @@ func (q *Reader) PlanningRead(ctx context.Context, group string, planning *cloud
 	}
 	if err := q.Directory.AuthorizeRead(ctx, registry.ActionPlan, op, members...); err != nil {
 		return member.GroupFailure(r, err), call.ReadScopeMember, nil
+	}
+	if isMerged && !registry.IsCustomKindList(op) {
+		return q.listVersions(ctx, r, members, op, output), call.ReadScopeMerged, nil
 	}
 	if isMerged {
 		return q.readMerged(ctx, q.planningClient(r), r, members, op, true, output), call.ReadScopeMerged, nil

@@ -73,6 +73,13 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	default:
 		return member.FailedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
+	return q.readAndMerge(ctx, client, r, members, op, isFromClouddriver, merge, output)
+}
+
+// readAndMerge runs a read on the members, and writes what merge makes of their successful responses.
+func (q *Reader) readAndMerge(ctx context.Context, client member.Client, r *groupspec.Spec, members []string,
+	op *linkv1.Operation, isFromClouddriver bool, merge func([]member.Result) ([]byte, error),
+	output io.Writer) *linkv1.Outcome {
 	found, disconnected, failure, release := q.readMembers(ctx, client, r, members, op,
 		func(string, *linkv1.Operation) *linkv1.Operation { return op }, sharedResult{})
 	defer release()
