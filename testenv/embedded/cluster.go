@@ -85,7 +85,8 @@ func New(address string) (*Cluster, error) {
 	}
 	resources := builtinResources()
 	c := &Cluster{
-		identity: id, store: fakekube.NewCluster("embedded", resources),
+		// UIDs derive from the name, and the UID of kube-system must differ between clusters.
+		identity: id, store: fakekube.NewCluster("embedded at "+address, resources),
 		kinds:      kindRegistry{byResource: map[[2]string]*kind{}},
 		ownerGraph: newOwnerGraph(), terminatingNamespaces: sets.New[string](), lastClusterIP: clusterIPBase,
 		cleanupNeeded: make(chan struct{}, 1),

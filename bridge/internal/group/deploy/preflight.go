@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -21,6 +22,7 @@ import (
 // preflight runs the DryRun actions of a rollout.
 type preflight struct {
 	*planset.Set
+	directory        *registry.Directory
 	tracker          *tracker
 	diff             rolloutDiff
 	previous         *journal.PreviousStates

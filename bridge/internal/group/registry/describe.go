@@ -140,7 +140,8 @@ func (d *Directory) Preview(visible Visibility, spec *groupspec.Spec) (*adminv1.
 	return p, nil
 }
 
-// DefinitionWarnings returns the likely mistakes in the waves and values of a group that do not fail every rollout.
+// DefinitionWarnings returns the likely mistakes in the members, waves and values of a group that do not fail every
+// rollout.
 func (d *Directory) DefinitionWarnings(spec *groupspec.Spec) []string {
 	warnings, hasValues := spec.WaveWarnings(), len(spec.ValueNames()) > 0
 	if hasValues && !spec.Substitute {
@@ -149,7 +150,7 @@ func (d *Directory) DefinitionWarnings(spec *groupspec.Spec) []string {
 	if hasValues && d.Accounts.IsComplete() {
 		warnings = append(warnings, spec.ValuesWithoutDefault(labelsOf(d.Members(spec)))...)
 	}
-	return warnings
+	return append(warnings, sharedClusterWarnings(d.Members(spec))...)
 }
 
 // unmatchedPatterns returns warnings about the patterns that match no account. noun describes one pattern.
