@@ -127,7 +127,8 @@ func TestStageWait_ReportsMissingPolls(t *testing.T) {
 		w.pollAs(t, waitTask, "deployment web")
 		expectText(t, w.newestRollout(t).Reason, "the stage is waiting")
 		time.Sleep(2 * time.Minute)
-		expectText(t, w.newestRollout(t).Reason, "Orca stopped waiting", "fairlead group abort shops")
+		status := w.newestRollout(t)
+		expectText(t, status.Reason, "Orca stopped waiting", `"fairlead group abort shops `+status.ID+`"`)
 	})
 }
 

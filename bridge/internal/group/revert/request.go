@@ -65,8 +65,8 @@ func (rv *Reverter) validateTarget(group string, target *journal.Record, opts Ro
 	}
 	if target.IsRunning() {
 		return rejectRollback(target, fmt.Sprintf(
-			`it is still running; stop it with "fairlead group abort %s", and wait for it to end with `+
-				`"fairlead group status %[1]s --watch"`, shell.Quote(group)))
+			`it is still running; stop it with "fairlead group abort %s %s", and wait for it to end with `+
+				`"fairlead group status %[1]s %[2]s --watch"`, shell.Quote(group), target.Row.ID))
 	}
 	if len(target.ChangedMembers()) == 0 {
 		return rejectRollback(target, "it did not change any cluster")

@@ -87,8 +87,8 @@ func statusReason(r *journal.Record) (reasoncode.Code, string) {
 	case r.IsUnfinished() && r.IsAwaitedByStage() && r.Row.HeartbeatAge > stagePollTTL:
 		return reasoncode.StageAbandoned, fmt.Sprintf(
 			"Orca stopped waiting %s ago while %s was not healthy, as after a stage timeout; "+
-				`to stop the rollout now, run "fairlead group abort %s"`, r.Row.HeartbeatAge.Round(time.Second),
-			r.Summary.AwaitedObjects[0], shell.Quote(r.Row.Group))
+				`to stop the rollout now, run "fairlead group abort %s %s"`, r.Row.HeartbeatAge.Round(time.Second),
+			r.Summary.AwaitedObjects[0], shell.Quote(r.Row.Group), r.Row.ID)
 	case r.IsUnfinished():
 		return r.State.OutcomeCode(), r.State.Reason
 	case r.Summary.State == nil:
