@@ -68,8 +68,8 @@ func TestUpgrade_KeepsGroupsOf030Working(t *testing.T) {
 		must.NoError(t, u.Restart(must.Context(t, 3*time.Minute), c[0], 0, false))
 	}
 	t.Run("a command with a short timeout", func(t *testing.T) {
-		u.run(t, strings.ReplaceAll(firstRelease, "NAME", "quick"), "kubectl --timeout 30s quick -- apply -f -", 0,
-			"the default soak was shortened")
+		u.run(t, strings.ReplaceAll(firstRelease, "NAME", "quick"), "kubectl --timeout 30s quick -- apply -f -", 1,
+			"the soak times add up to 1m0s")
 	})
 	t.Run("the rollback of a first release", func(t *testing.T) {
 		u.cli = current[testenv.CLIProgram]

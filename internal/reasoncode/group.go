@@ -44,7 +44,7 @@ const (
 	DatabaseUnavailable Code = "DatabaseUnavailable"
 	// RollbackIncomplete means that a rollback has not restored every cluster.
 	RollbackIncomplete Code = "RollbackIncomplete"
-	// SoakTooLong means that the soak times that the group sets exceed the command's timeout.
+	// SoakTooLong means that the soak times of the rollout exceed the command's timeout.
 	SoakTooLong Code = "SoakTooLong"
 )
 

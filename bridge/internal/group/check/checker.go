@@ -43,8 +43,7 @@ type Checker struct {
 	OnEarlyFailure, OnSoakFailure func()
 
 	// steps contains one step for each object: the last step of the plan that changes the object.
-	steps  []checkedStep
-	budget rollout.Budget
+	steps []checkedStep
 }
 
 // checkedStep is a step whose object a health check reads.
@@ -59,7 +58,6 @@ type checkedStep struct {
 // change.
 func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	report func(rollout.Problem)) rollout.Result {
-	c.budget = a.Budget
 	if c.Detail.FirstCheckAt.IsZero() {
 		c.Detail.FirstCheckAt = time.Now()
 	}
@@ -69,7 +67,6 @@ func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 		c.Detail.WasHealthy = true
 	}
 	result.IsUnproven = c.isUnproven()
-	result.UptimeWasShortened = c.hasShortenedUptime()
 	return result
 }
 

@@ -158,7 +158,7 @@ func (c *Checker) assessObject(ctx context.Context, step plan.Step, t *history.T
 	}
 
 	recordProgress(t, live)
-	status := c.applyPolicy(ctx, t, live, a.Outcome)
+	status := c.applyPolicy(ctx, live, a.Outcome)
 	problem := healthProblem(step, t.Ref, status, a.Outcome)
 	if status.IsUnknown {
 		return objectStatus{problem: problem}
@@ -219,24 +219,12 @@ func (c *Checker) isRoutine(key string) bool {
 }
 
 // applyPolicy assesses a live object with the member's policy.
-func (c *Checker) applyPolicy(ctx context.Context, t *history.TrackedObject, live kube.Object,
-	outcome *linkv1.Outcome) readiness.Assessment {
+func (c *Checker) applyPolicy(ctx context.Context, live kube.Object, outcome *linkv1.Outcome) readiness.Assessment {
 	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
 	for _, cause := range outcome.GetCauses() {
 		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
 	}
-	policy := c.Policy.For(c.MemberName)
-	cluster := c.Client.Related(ctx, c.MemberName)
-	status := policy.AssessIn(cluster, live, outcome.GetCauses())
-	if status.TimeUntilHealthy <= 0 {
-		return status
-	}
-
-	status.TimeUntilHealthy = c.limitUptimeWait(t, outcome, status.TimeUntilHealthy)
-	if status.TimeUntilHealthy <= 0 { // The shortened wait has ended, and it was the only cause.
-		return policy.AssessIn(cluster, live, nil)
-	}
-	return status
+	return c.Policy.For(c.MemberName).AssessIn(c.Client.Related(ctx, c.MemberName), live, outcome.GetCauses())
 }
 
 // healthProblem describes a status without quoting a Secret.

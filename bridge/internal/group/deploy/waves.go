@@ -97,15 +97,16 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 		}
 		settings := rollout.WaveSettings{MaxConcurrent: wave.MaxConcurrent, Required: isRequired && !p.isUndo}
 		if p.soaks {
-			settings.Soak, totalSoak = wave.Soak, totalSoak+wave.Soak
+			settings.Soak = wave.Soak
 			settings.CanarySoak = p.spec.DefaultSoak(wave.Wave)
 		}
 		if result.LastCanaryWave == 0 && slices.ContainsFunc(wave.Members, p.runsNewRevision) {
 			result.LastCanaryWave = len(result.Waves) + 1
 			if settings.CanarySoak > 0 {
-				settings.Soak, settings.SoakIsFlexible = settings.CanarySoak, true
+				settings.Soak = settings.CanarySoak
 			}
 		}
+		totalSoak += settings.Soak
 		result.Waves = append(result.Waves, rollout.PlannedWave{WaveSettings: settings, Members: wave.Members})
 	}
 	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-rollout.DeadlineMargin {

@@ -62,8 +62,6 @@ type TrackedObject struct {
 	AutoscaledGeneration int64 `json:"autoscaledGeneration,omitempty"`
 	// WasEmpty is true once a check has found a new revision healthy without any replicas.
 	WasEmpty bool `json:"wasEmpty,omitempty"`
-	// UptimeDeadline, if set, is when a command stops waiting for containers without a readiness probe to stay up.
-	UptimeDeadline time.Time `json:"uptimeDeadline,omitzero"`
 	// UnobservedVersion is the resourceVersion after the change, if the object's controller had not yet seen that
 	// change. The first health check clears it.
 	UnobservedVersion string `json:"-"`

@@ -28,8 +28,6 @@ type HealthCheck struct {
 	// VerifyAllObjects is true if every object of the change must be read again, not only the workloads, because time
 	// has passed since the apply.
 	VerifyAllObjects bool
-	// Budget limits how long a container without a readiness probe must stay up.
-	Budget Budget
 }
 
 // SoakCheck verifies that a member stays healthy for Duration. Report the result with Machine.RecordSoakResult. The
@@ -111,8 +109,6 @@ type Result struct {
 	PodsWereReplaced bool
 	// IsUnproven is true if a HealthCheck or a SoakCheck has found a new revision healthy without any replicas.
 	IsUnproven bool
-	// UptimeWasShortened is true if a HealthCheck has limited a wait to its Budget.
-	UptimeWasShortened bool
 }
 
 // Signals are the conditions outside a rollout that can make it stop or wait. They are read with each journal write.

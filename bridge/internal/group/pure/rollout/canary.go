@@ -30,7 +30,6 @@ func (m *Machine) extendUnprovenCanary() {
 	if next := &m.state.Waves[number]; next.CanarySoak > 0 {
 		next.Soak = max(next.Soak, next.CanarySoak)
 		next.SoakLeft = next.Soak
-		next.SoakIsFlexible = true
 	}
 	m.storePolicy()
 	m.addWarning(fmt.Sprintf("wave %d has not tested the change, because a workload had no replicas; "+

@@ -23,8 +23,7 @@
 //   - A member can also be skipped just before its change. The rollout stops if that leaves it without its canary.
 //   - A wave with a soak time ends only after each of its members has failed or was seen healthy for that long. Time in
 //     which a member's health is unknown does not count, and a completed soak is not repeated.
-//   - A default soak and the wait for containers without a readiness probe are shortened, with a warning, if the rest
-//     of the rollout might otherwise miss its deadline.
+//   - A deadline stops the rollout. It never shortens a health check or a soak.
 //   - If the plans have verification Jobs, a wave ends only after each of its members has failed or has passed them
 //     after the soak. The journal records a member as verifying first, and a recorded Job is never created again.
 //   - In a wave with a concurrency limit, at most that many members are applying or progressing. The others stay

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -18,7 +19,7 @@ type Config struct {
 	// ReadinessTimeout is how long a member may take to become healthy. LastWaveReadinessTimeout applies instead in
 	// the last wave. Zero disables the health check.
 	ReadinessTimeout, LastWaveReadinessTimeout time.Duration
-	// Deadline is when the caller stops the rollout, or zero. Default waits are shortened to fit.
+	// Deadline is when the caller stops the rollout, or zero.
 	Deadline time.Time
 	// ReplanEachWave is true if each wave needs new plans, because the plans depend on the current state of the
 	// clusters. PlannedWave is the Replan.Wave for which the current plans were made.
@@ -60,9 +61,8 @@ type memberRuntime struct {
 	previousOwnerMayApply bool
 	// justApplied is true if this machine has applied the change and has not checked the member's health yet.
 	justApplied bool
-	// applyStartedAt is zero if a previous owner has applied the change.
-	applyStartedAt, healthyAt time.Time
-	soak                      memberSoak
+	healthyAt   time.Time
+	soak        memberSoak
 }
 
 // New returns the machine of a new rollout. Each member is Pending, or already Skipped or Failed.
@@ -202,9 +202,6 @@ func (m *Machine) RecordHealthResult(now time.Time, member string, r Result) {
 	case m.state.Outcome != Running:
 	case r.Code == Success:
 		m.memberRuntimes[i].healthyAt = now
-		if r.UptimeWasShortened {
-			m.addWarning(shortenedUptimeWarning)
-		}
 		m.recordProof(i, r)
 		m.setHealthy(i)
 	default:
@@ -307,14 +304,14 @@ func (m *Machine) runWave(now time.Time) (actions []Action) {
 		switch w := &m.memberRuntimes[i]; {
 		case w.actionInFlight:
 		case member.Phase == Applying && mayApply && free > 0:
-			w.actionInFlight, w.applyStartedAt = true, now
+			w.actionInFlight = true
 			free--
 			actions = append(actions, Apply{Member: member.Name, Resumed: w.resumed})
 		case member.Phase == Progressing && m.readinessTimeout(i) == 0:
 			m.setPhase(i, Applied, Problem{})
 		case member.Phase == Progressing:
 			actions = append(actions, HealthCheck{Member: member.Name, Timeout: m.readinessTimeout(i),
-				VerifyAllObjects: !w.justApplied, Budget: m.healthBudget(i)})
+				VerifyAllObjects: !w.justApplied})
 			w.actionInFlight, w.justApplied = true, false
 		}
 	}
@@ -358,4 +355,12 @@ func (m *Machine) end(outcome Outcome) {
 	m.state.Outcome, m.state.Stopping = outcome, false
 	m.journal.version++
 	m.journal.requiredVersion = m.journal.version
+}
+
+// addWarning adds a warning to the rollout, unless it is already there.
+func (m *Machine) addWarning(warning string) {
+	if !slices.Contains(m.state.WaveWarnings, warning) {
+		m.state.WaveWarnings = append(slices.Clip(m.state.WaveWarnings), warning)
+		m.journal.version++
+	}
 }

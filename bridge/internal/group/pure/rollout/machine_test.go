@@ -168,7 +168,7 @@ func TestMachine_AppliesNothingAfterLeaseExpires(t *testing.T) {
 	s.databaseDown = true
 	s.expect(maxStopDelay)
 	s.m.RecordApplyResult("a", Result{Code: Success})
-	s.expect(time.Second, HealthCheck{Member: "a", Timeout: time.Minute, Budget: Budget{maxWait: 30 * time.Second}})
+	s.expect(time.Second, HealthCheck{Member: "a", Timeout: time.Minute})
 	s.databaseDown = false
 	s.expect(2*time.Second, Apply{Member: "b", Resumed: true})
 }

@@ -1,9 +1,6 @@
 package rollout
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // This file decides when the members of a wave have stayed healthy for long enough.
 
@@ -38,9 +35,6 @@ type memberSoak struct {
 // the longest of these times, so a resumed rollout may soak a member for longer, but never for less.
 func (m *Machine) soakWave(now time.Time) (actions []Action, complete bool) {
 	number := m.state.StartedWaveCount
-	if m.state.Wave(number).SoakIsFlexible {
-		m.fitSoakToDeadline(now, &m.state.Waves[number-1])
-	}
 	if m.state.Wave(number).SoakLeft == 0 {
 		return nil, true
 	}
@@ -78,19 +72,6 @@ func (m *Machine) soakWave(now time.Time) (actions []Action, complete bool) {
 			IsLast: duration == w.soak.left})
 	}
 	return actions, false
-}
-
-// fitSoakToDeadline limits a soak that is about to start to half of the time that the later waves leave. It expects
-// each of their batches to take as long as this wave. The other half is for members that are slower.
-func (m *Machine) fitSoakToDeadline(now time.Time, wave *Wave) {
-	spare := m.budget(m.gate.waveStartedAt).spare(now)
-	wave.SoakIsFlexible = false
-	m.journal.version++
-	if soak := max(0, spare/2).Truncate(time.Second); !m.cfg.Deadline.IsZero() && soak < wave.Soak {
-		m.addWarning(fmt.Sprintf("the default soak was shortened from %s to %s to fit the command's timeout; "+
-			"use a longer --timeout for the full soak", wave.Soak, soak))
-		wave.Soak, wave.SoakLeft = soak, soak
-	}
 }
 
 // completeSoak ends the soak once the checks in flight have returned, and reports whether it did.

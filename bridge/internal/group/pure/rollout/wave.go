@@ -16,8 +16,6 @@ const batchShift = 16
 type WaveSettings struct {
 	// Soak is how long the members must stay healthy after all of them have become healthy.
 	Soak time.Duration `json:"soak,omitempty"`
-	// SoakIsFlexible is true for a default soak until it starts. No user has set it, so it yields to Config.Deadline.
-	SoakIsFlexible bool `json:"flexibleSoak,omitempty"`
 	// CanarySoak is the default soak that the wave gets if it becomes a part of the canary during the rollout.
 	CanarySoak time.Duration `json:"canarySoak,omitempty"`
 	// MaxConcurrent limits the members that are applying or progressing. Zero means no limit.
