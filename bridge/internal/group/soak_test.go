@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/check"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -188,6 +189,30 @@ func TestSoak_FindsContainerRestarts(t *testing.T) {
 		time.AfterFunc(20*time.Second, func() { w.putPod("web-admin-abc", 1) })
 		w.mustRollOut(t, deployWebWithSelector())
 	})
+}
+
+func TestRollout_FailsMemberWhosePodsCannotBeListed(t *testing.T) {
+	for want, list := range map[string]struct {
+		outcome *linkv1.Outcome
+		output  string
+	}{
+		"no pods today": {serverError("Forbidden", "no pods today"), ""},
+		"too large":     {doneOutcome(), strings.Repeat(" ", 2*limits.ObjectBytes+1)},
+	} {
+		for _, delay := range []time.Duration{0, 10 * time.Second} { // Before and during the soak.
+			runWithSoak(t, fmt.Sprint(want, " after ", delay), func(t *testing.T, w *fixture) {
+				failsAt := time.Now().Add(delay)
+				w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+					if slices.Contains(op.GetList().GetKinds(), "pod") && !time.Now().Before(failsAt) {
+						return list.outcome, list.output, nil
+					}
+					return nil, "", nil
+				}
+				expectText(t, w.rollOut(t, deployWebWithSelector()), "shop-00", "cannot list pods", want)
+				w.expect(t, webKey, "1 - -", imageField)
+			})
+		}
+	}
 }
 
 func TestSoak_PausesWhileAutoscalerAddsPods(t *testing.T) {

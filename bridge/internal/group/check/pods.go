@@ -73,7 +73,7 @@ func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatu
 }
 
 // readPods returns the pods of an object, or nil if it has no list of pods. It fails if a container has restarted since
-// the previous call, other than for an in-place resize.
+// the previous call, other than for an in-place resize, or if the pods can never be listed.
 func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]kube.Object, rollout.Result) {
 	t := c.Detail.Objects[key]
 	success := rollout.Result{Code: rollout.Success}
@@ -84,11 +84,10 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]k
 
 	pods, a := c.listPods(ctx, o.live)
 	if a.FailedWith("Forbidden") || errors.Is(a.Err, member.ErrOutputTooLong) {
-		return nil, success // A retry cannot succeed, so rely on the workload's status, like every other health check.
+		return nil, rollout.Result{Problem: podListProblem(t.Ref, a)} // A retry cannot succeed.
 	}
 	if !a.OK() {
-		return nil, unknownHealth(rollout.Problemf(a.ReasonCode(), "%s: cannot list pods: %s", t.Ref,
-			a.ToProblem(nil, false).Reason))
+		return nil, unknownHealth(podListProblem(t.Ref, a))
 	}
 
 	restarts := map[string]int64{}
@@ -112,6 +111,11 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]k
 	}
 	c.updateSoak(key, func(s *history.SoakedObject) { s.Restarts = restarts })
 	return pods, success
+}
+
+func podListProblem(workload kube.Ref, list member.Result) rollout.Problem {
+	return rollout.Problemf(list.ReasonCode(), "%s: cannot list pods to check them for restarts: %s", workload,
+		list.ToProblem(nil, false).Reason)
 }
 
 // restartKey returns the key of a container in history.SoakedObject.Restarts.

@@ -203,7 +203,7 @@ func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStat
 }
 
 // keepsReadyPods reports whether the pods that were ready, still exist and are still needed can all be ready. pods is
-// nil if they cannot be listed.
+// nil if the object has no list of pods.
 func keepsReadyPods(s history.SoakedObject, live kube.Object, pods []kube.Object) bool {
 	if s.ReadyPods == nil {
 		return false
