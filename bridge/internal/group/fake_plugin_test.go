@@ -92,6 +92,9 @@ type stage struct {
 	planForTarget func(manifestName string) []command
 	// stableTimeoutMinutes is the stage's stableManifestTimeoutMinutes.
 	stableTimeoutMinutes string
+	// rolloutStrategy and checksDefaultNamespace are the fields of the request.
+	rolloutStrategy        string
+	checksDefaultNamespace bool
 	// onFrame, if set, receives each frame.
 	onFrame func(*clouddriverv1.RolloutResponse)
 
@@ -141,6 +144,7 @@ func (s *stage) request(plannedWave uint32) *clouddriverv1.RolloutRequest {
 		Id: s.id, Account: s.group, Operation: s.operation, Task: "task-" + s.id, Recorded: s.recorded,
 		AgeMs: uint64(time.Since(s.started).Milliseconds()), PlannedWave: plannedWave, Execution: s.execution,
 		DynamicTarget: s.dynamicTarget, StableManifestTimeoutMinutes: s.stableTimeoutMinutes,
+		RolloutStrategy: s.rolloutStrategy, ChecksDefaultNamespace: s.checksDefaultNamespace,
 	}
 	for _, member := range slices.Sorted(maps.Keys(s.plans)) {
 		p := &clouddriverv1.RolloutRequest_Plan{Member: member, Disconnected: s.plans[member].isDisconnected}

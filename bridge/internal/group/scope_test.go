@@ -297,3 +297,28 @@ func TestChange_CannotNameSeveralKinds(t *testing.T) {
 		}
 	}
 }
+
+func TestRollout_RejectsUnknownDefaultNamespaceThatMatters(t *testing.T) {
+	const rejection = "the default namespace of shop-01 is unknown"
+	for name, c := range map[string]struct {
+		strategy, want string
+		omitted        []string
+	}{
+		"no limit":           {},
+		"limited namespaces": {omitted: []string{"other"}, want: rejection},
+		"blue/green":         {strategy: "bluegreen", want: rejection},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			for _, account := range w.accounts {
+				account.Declaration.DefaultNamespace = "default"
+				account.Declaration.OmitNamespaces = c.omitted
+			}
+			w.accounts[1].Declaration.DefaultNamespace = ""
+
+			s := deployStage(applyCommand(strings.Replace(workload("ReplicaSet", "web", "1"), `,"namespace":"n"`, "", 1)))
+			s.rolloutStrategy = c.strategy
+			s.checksDefaultNamespace = true
+			expectText(t, w.rollOut(t, s), c.want)
+		})
+	}
+}

@@ -48,13 +48,23 @@ func (r *rolloutRequest) stepsWithoutNamespace(member string) (steps []plan.Step
 func (d *Deployer) requireAllowedNamespaces(ctx context.Context, r *rolloutRequest) error {
 	for _, member := range r.Members {
 		for _, step := range r.stepsWithoutNamespace(member) {
-			if namespace, isAllowed := d.Directory.ResolveNamespace(ctx, member, step.Ref); !isAllowed {
-				return fmt.Errorf("%s has no namespace, and the namespaces or omitNamespaces of %s exclude its "+
-					"default namespace %q; set the namespace in the manifest", step.Ref, member, namespace)
+			namespace, isAllowed := d.Directory.ResolveNamespace(ctx, member, step.Ref)
+			if isAllowed {
+				continue
 			}
+			if namespace == "" {
+				return unknownNamespaceError(member, step)
+			}
+			return fmt.Errorf("%s has no namespace, and the namespaces or omitNamespaces of %s exclude its "+
+				"default namespace %q; set the namespace in the manifest", step.Ref, member, namespace)
 		}
 	}
 	return nil
+}
+
+func unknownNamespaceError(member string, step plan.Step) error {
+	return fmt.Errorf("%s has no namespace, and the default namespace of %s is unknown; set the namespace in the "+
+		"manifest, or connect a current agent for that account", step.Ref, member)
 }
 
 // requireCommonNamespaces protects the stages that follow a rollout strategy. Orca reads the namespace from the result
@@ -63,9 +73,12 @@ func (d *Deployer) requireCommonNamespaces(ctx context.Context, r *rolloutReques
 	var firstMember, firstNamespace string
 	for _, member := range r.Members {
 		for _, step := range r.stepsWithoutNamespace(member) {
-			namespace, _ := d.Directory.ResolveNamespace(ctx, member, step.Ref)
-			if namespace == "" || !step.Ref.HasKind("replicaSet") {
+			if !step.Ref.HasKind("replicaSet") {
 				continue
+			}
+			namespace, _ := d.Directory.ResolveNamespace(ctx, member, step.Ref)
+			if namespace == "" {
+				return unknownNamespaceError(member, step)
 			}
 			if firstMember == "" {
 				firstMember = member

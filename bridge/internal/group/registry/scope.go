@@ -110,12 +110,20 @@ func (d *Directory) ValidateScope(ctx context.Context, member string, p *plan.Pl
 }
 
 // ResolveNamespace returns the namespace that an object has in a member, and whether the member allows it. The
-// namespace is empty if the object is cluster-scoped, or if that or the member's default namespace is unknown.
+// namespace is empty if the object is not known to have one, or if the member's default namespace is unknown. Only a
+// member without limits allows an unknown namespace.
 func (d *Directory) ResolveNamespace(ctx context.Context, member string, ref kube.Ref) (string, bool) {
 	account, found := d.Accounts.Find(ctx, member)
-	if !found || !namespaces.IsNamespacedKind(account, kube.ParseKindName(ref.Kind)) {
+	if !found {
+		return "", false
+	}
+	if !namespaces.IsNamespacedKind(account, kube.ParseKindName(ref.Kind)) {
 		return "", true
 	}
-	namespace := cmp.Or(ref.Namespace, account.Declaration.GetDefaultNamespace())
-	return namespace, namespace == "" || accountScope(account.Declaration).allowsNamespace(namespace)
+
+	s, namespace := accountScope(account.Declaration), cmp.Or(ref.Namespace, account.Declaration.GetDefaultNamespace())
+	if namespace == "" {
+		return "", len(s.namespaces) == 0 && len(s.omitNamespaces) == 0
+	}
+	return namespace, s.allowsNamespace(namespace)
 }
