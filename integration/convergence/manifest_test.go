@@ -104,9 +104,16 @@ func (v variant) render(k kind, app application) manifest {
 	if v.usesOldAPI {
 		api.Version = map[kind]string{autoscaler: "v1", widget: "v1beta1"}[k]
 	}
+	var annotations []string
+	if app.serverSide {
+		annotations = append(annotations, `"strategy.spinnaker.io/server-side-apply":"force-conflicts"`)
+	}
+	if k == autoscaler { // Without metrics, the real autoscaler never reports the replicas that it wants.
+		annotations = append(annotations, `"fairlead.io/wait":"false"`)
+	}
 	metadata := `"name":"NAME","labels":{"tier":"web"` + textIf(k == clusterRole, `,"version":"VERSION"`) + `}` +
 		textIf(k.isNamespaced(), `,"namespace":"NAME"`) +
-		textIf(app.serverSide, `,"annotations":{"strategy.spinnaker.io/server-side-apply":"force-conflicts"}`)
+		textIf(len(annotations) > 0, `,"annotations":{`+strings.Join(annotations, ",")+`}`)
 	text := fmt.Sprintf(`{"apiVersion":%q,"kind":%q,"metadata":{%s},%s}`, api, k, metadata, v.body(k, app))
 	return manifest(strings.NewReplacer("NAME", app.name, "VERSION", fmt.Sprint(v.version), "\n", "", "\t", "").
 		Replace(text))

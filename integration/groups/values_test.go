@@ -191,9 +191,12 @@ func (v *valuesFixture) testSourceCapacity(t *testing.T) {
 
 func (v *valuesFixture) testAutoscalerAndPatch(t *testing.T) {
 	ctx := must.Context(t, 2*time.Minute)
-	v.deploy(t, v.workload("Deployment", "scaled"), v.manifest("autoscaling/v2", "HorizontalPodAutoscaler", "scaled",
+	autoscaler := v.manifest("autoscaling/v2", "HorizontalPodAutoscaler", "scaled",
 		"spec", map[string]any{"minReplicas": replicasPlaceholder, "maxReplicas": 5,
-			"scaleTargetRef": map[string]any{"apiVersion": "apps/v1", "kind": "Deployment", "name": "scaled"}}))
+			"scaleTargetRef": map[string]any{"apiVersion": "apps/v1", "kind": "Deployment", "name": "scaled"}})
+	// Without metrics, an autoscaler never reports the replicas that it wants.
+	autoscaler["metadata"].(map[string]any)["annotations"] = map[string]any{"fairlead.io/wait": "false"}
+	v.deploy(t, v.workload("Deployment", "scaled"), autoscaler)
 	task, _, err := v.REST.Run(ctx, testenv.Op{"patchManifest": map[string]any{
 		"account": valuesGroup, "location": v.app.Namespace, "manifestName": "horizontalPodAutoscaler scaled",
 		"options":   map[string]any{"mergeStrategy": "merge", "record": true},

@@ -103,9 +103,21 @@ func customResourceFollowsRule(c *testCase) {
 	c.awaitStatus(id, orca.Succeeded)
 }
 
-func customResourceIsNotAwaited(c *testCase) {
+// Only a wave waits for a custom resource without an opt-in.
+func customResourceHasNoOptIn(c *testCase) {
 	c.awaitStatus(c.deployWidget(c.widget("red")), orca.Succeeded)
 	c.setWidgetStatus(statusWithCondition("Stalled", "True", "red is sold out"), c.members...)
-	c.awaitStatus(c.deployWidget(c.widget("blue")), orca.Succeeded)
+	blue := c.widget("blue")
+	if c.isGroup() {
+		id := c.deployWidget(blue)
+		c.awaitDetails(id, "red is sold out")
+		stalled := statusWithCondition("Stalled", "True", "blue is sold out")
+		stalled["observedGeneration"] = 2
+		c.setWidgetStatus(stalled, c.members[0])
+		c.expectError(c.awaitStatus(id, orca.Terminal), "blue is sold out")
+
+		blue = c.widget("blue").withAnnotation("fairlead.io/wait", "false")
+	}
+	c.awaitStatus(c.deployWidget(blue), orca.Succeeded)
 	c.expectWidget("blue")
 }

@@ -35,7 +35,7 @@ func TestHealth(t *testing.T) {
 		"autoscaler": autoscalerWaitDoesNotFail, "invalid_annotation": invalidAnnotationDeploysNothing,
 		"account_policy": accountPolicyFailsStage, "log_lines": logLinesStayInStage,
 		"custom_resource_ready": customResourceBecomesReady, "custom_resource_stalled": customResourceStalls,
-		"custom_resource_rule": customResourceFollowsRule, "custom_resource_default": customResourceIsNotAwaited,
+		"custom_resource_rule": customResourceFollowsRule, "custom_resource_default": customResourceHasNoOptIn,
 		"history_by_execution": historyByExecution, "rerun": rerunGetsTheFullLimit,
 	}
 	for _, cause := range failureCauses() {

@@ -84,12 +84,13 @@ func New(opts Options) *Groups {
 		Checker: opts.Checker, HealthPolicy: opts.HealthPolicy, Cache: opts.Cache}
 	g.Comparer = compare.New(compare.Options{Directory: g.Directory, Pool: g.pool, DesiredState: g.Desired},
 		opts.Metrics)
+	rolloutPolicy := opts.HealthPolicy.ForRollouts()
 	g.Reverter = revert.New(revert.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
-		DesiredState: g.Desired, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: opts.HealthPolicy,
+		DesiredState: g.Desired, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: rolloutPolicy,
 		Log: opts.Log}, opts.Metrics)
 	g.deployer = deploy.New(deploy.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: g.Desired, Supervisor: g.Supervisor, Reverter: g.Reverter, Checker: opts.Checker,
-		HealthPolicy: opts.HealthPolicy, Log: opts.Log}, opts.Metrics)
+		HealthPolicy: rolloutPolicy, Log: opts.Log}, opts.Metrics)
 	g.Syncer = &syncer.Syncer{Directory: g.Directory, Comparer: g.Comparer, Journal: g.journal,
 		Deployer: g.deployer, Jobs: job.NewRunner(), Log: opts.Log}
 	g.Monitor = syncer.NewMonitor(g.Desired, g.Guard, g.pool, opts.Metrics)

@@ -106,14 +106,24 @@ func TestRollout_WaitsForResourceThatUsesChangedTemplate(t *testing.T) {
 	}
 }
 
-func TestRollout_WaitsOnlyForTemplateUsersThatOptIn(t *testing.T) {
+func TestRollout_WaitsForTemplateUsersUnlessTheyOptOut(t *testing.T) {
 	runWithFakeArgo(t, "no annotation", func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyCommand(strings.Replace(argoRollout, `"fairlead.io/wait":"true"`, "", 1)))
+		expectText(t, w.rollOut(t, deployStage(applyTemplate(rejectedImage))), "shop-00", "phase is Degraded")
+		w.expect(t, webKey, "rejected 1 1", imageField)
+	})
+	runWithFakeArgo(t, "opt-out", func(t *testing.T, w *fixture) {
 		w.kubectl("*", applyCommand(annotated(argoRollout, "fairlead.io/wait", "false")))
 		w.mustRollOut(t, deployStage(applyTemplate(rejectedImage)))
 	})
 	runWithFakeArgo(t, "agent has no access to the kind", func(t *testing.T, w *fixture) {
 		w.failRolloutLists("Forbidden")
-		w.mustRollOut(t, deployStage(applyTemplate(rejectedImage)))
+		expectText(t, w.rollOut(t, deployStage(applyTemplate(rejectedImage))), "shop-00: not healthy", "not permitted")
+		w.expect(t, webKey, "rejected 1 1", imageField)
+	})
+	runWithFakeArgo(t, "no access, but no new template", func(t *testing.T, w *fixture) {
+		w.failRolloutLists("Forbidden")
+		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=0")))
 	})
 	runWithFakeArgo(t, "list fails", func(t *testing.T, w *fixture) {
 		w.failRolloutLists("InternalError")
@@ -173,6 +183,35 @@ func TestDefaultSoak_CoversAwaitedCustomResources(t *testing.T) {
 			w.kubectl("*", applyCommand(configMap("a", "1")), db)
 			w.crashAfter(30*time.Second, "shop-00")
 			expectText(t, w.rollOut(t, deployStage(applyCommand(configMap("a", value)), db)), want)
+		})
+	}
+}
+
+func TestRollout_ChecksCustomResourceWithoutRule(t *testing.T) {
+	const (
+		topic    = `{"apiVersion":"example.com/v1","kind":"Topic","metadata":{"name":"a","namespace":"n"}}`
+		stalled  = `{"observedGeneration":1,"conditions":[{"type":"Stalled","status":"True"}]}`
+		starting = `{"conditions":[{"type":"Ready","status":"False"}]}`
+		ready    = `{"conditions":[{"type":"Ready","status":"True"}]}`
+	)
+	for name, c := range map[string]struct {
+		// statuses are what the controller of the canary reports, one every ten seconds.
+		statuses      []string
+		want, created string
+	}{
+		"no controller":   {nil, "", "a a a"},
+		"becomes ready":   {[]string{starting, ready}, "", "a a a"},
+		"is never ready":  {[]string{starting}, "Ready is False", "a - -"},
+		"becomes stalled": {[]string{starting, stalled}, "Stalled is True", "a - -"},
+	} {
+		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
+			for i, status := range c.statuses {
+				time.AfterFunc(time.Duration(i+1)*10*time.Second, func() {
+					w.edit("shop-00", func(c *fakeCluster) { c.statuses[fromJSON(topic).Ref().Key()] = fromJSON(status) })
+				})
+			}
+			expectText(t, w.rollOut(t, deployStage(applyCommand(topic))), c.want)
+			w.expect(t, fromJSON(topic).Ref().Key(), c.created, func(o kube.Object) any { return o.Ref().Name })
 		})
 	}
 }

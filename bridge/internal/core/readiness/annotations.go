@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/internal/spelling"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -58,11 +59,22 @@ func AnnotationWarnings(object map[string]any) []string {
 		warnings = append(warnings, "annotation "+FailAfterAnnotation+" has no effect, because it applies only to "+
 			"Deployments, ReplicaSets, StatefulSets, DaemonSets, Jobs and Pods")
 	}
-	if _, found := all[WaitAnnotation]; found && !t.isCustom() {
+	if _, found := all[WaitAnnotation]; found && !acceptsWaitAnnotation(object) {
 		warnings = append(warnings,
 			"annotation "+WaitAnnotation+" has no effect, because it applies only to custom resources")
 	}
 	return withResourceName(object, warnings)
+}
+
+// acceptsWaitAnnotation reports whether the object's WaitAnnotation has an effect. A built-in kind can only opt out of
+// a rollout's wait, and a workload cannot.
+func acceptsWaitAnnotation(object map[string]any) bool {
+	t := typeOf(object)
+	if t.isCustom() {
+		return true
+	}
+	optsOut := annotations(object)[WaitAnnotation] == "false"
+	return optsOut && !t.isWorkload() && MayHaveHealth(kube.Object(object).Ref())
 }
 
 // SingleAccountProblems returns a problem if the object has an annotation that works only in a group.

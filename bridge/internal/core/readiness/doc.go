@@ -13,6 +13,7 @@
 //   - A setting fails only a workload with a definite cause. A workload that is only waiting fails at its own deadline,
 //     or at the limit in its own annotation.
 //   - Without settings and annotations, an assessment can make a stage wait, but never fails it.
+//   - A rollout waits for every resource that a stage can wait for, with any settings of Clouddriver (clouddriver.go).
 //   - A reason is one line of bounded length, and never contains container log lines.
 //
 // An assessment includes the time until a fail-after limit expires, so that the plugin can extend a hold if Orca would

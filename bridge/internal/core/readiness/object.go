@@ -24,6 +24,10 @@ func typeOf(object map[string]any) objectType {
 
 func (t objectType) isWorkload() bool { return health.HasRule(t.apiVersion, t.kind) }
 
+func (t objectType) isAutoscaler() bool {
+	return t.group == "autoscaling" && t.kind == "HorizontalPodAutoscaler"
+}
+
 func (t objectType) isCustom() bool { return t.kind != "" && !apigroup.IsBuiltIn(t.group) }
 
 func mapField(object map[string]any, name string) map[string]any {

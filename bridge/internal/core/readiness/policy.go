@@ -3,6 +3,7 @@ package readiness
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/internal/health"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -18,6 +19,9 @@ type Policy struct {
 	MaxLogLines uint32
 	// Rules are the configured rules for custom resources. If Rules is nil, only the built-in rules apply.
 	Rules *Rules
+
+	// isRollout is true for the policy of a group's waves and rollbacks, which need no opt-in.
+	isRollout bool
 }
 
 // PolicyFunc returns the current policy of an account. A nil PolicyFunc means the default settings.
@@ -34,6 +38,16 @@ func (f PolicyFunc) For(account string) Policy {
 	return f(account)
 }
 
+// ForRollouts returns the policies for the waves and rollbacks of a group. A stage on one account may treat a custom
+// resource as stable, as Clouddriver does. A wave must not, because it decides whether more clusters get the change.
+func (f PolicyFunc) ForRollouts() PolicyFunc {
+	return func(account string) Policy {
+		policy := f.For(account)
+		policy.isRollout = true
+		return policy
+	}
+}
+
 // Assessment is the health of a resource under a policy.
 type Assessment struct {
 	// Status has a Reason that names the pod, the container and the cause.
@@ -47,6 +61,9 @@ type Assessment struct {
 	IsDegraded bool
 	// IsUnknown is true if the resource is Progressing because an object on which it depends could not be read.
 	IsUnknown bool
+	// MayBeRoutine is true if the resource has not opted in to health checks. Its controller may then report Progressing
+	// without any problem, as in a periodic reconciliation.
+	MayBeRoutine bool
 	// HasNoPods is true if the resource is healthy, but proves nothing, because no replica runs its pod template.
 	HasNoPods bool
 	// HasOutdatedFailure is true if a Deployment's status has a failure that may be from before the reader's change.
@@ -96,28 +113,75 @@ func (p Policy) AssessIn(cluster Cluster, object map[string]any, causes []*linkv
 	return a
 }
 
-// assessCustomResource returns the health of an awaited custom resource. cluster may be nil.
+// assessCustomResource returns the health of an awaited resource that is no workload. cluster may be nil.
 func (p Policy) assessCustomResource(cluster Cluster, object map[string]any) (a Assessment) {
-	if isTemplateUser(object) {
+	switch {
+	case typeOf(object).isAutoscaler():
+		a = newAssessment(checkAutoscaler(object))
+	case isTemplateUser(object):
 		a = p.assessTemplateUser(cluster, object)
-	} else {
-		a = overridingAssessment(p.Rules.find(typeOf(object)).check(object))
+	case p.HasRule(object):
+		a = overridingAssessment(p.findRule(object).check(object))
+	default:
+		a = newAssessment(checkConventions(object))
 	}
 	a.HasNoPods = IsScaledToZero(object)
+	a.MayBeRoutine = !p.hasOptedIn(object)
 	return a
 }
 
-// ShouldWaitFor reports whether a rollout waits for the object. A rollout waits for built-in workloads, and for custom
-// resources that an annotation or a rule has opted in.
+// ShouldWaitFor reports whether the object's health is checked. That of a built-in workload always is. A stage also
+// waits for the custom resources that have opted in. A rollout waits for every resource that can have a health, unless
+// WaitAnnotation opts it out.
 func (p Policy) ShouldWaitFor(object map[string]any) bool {
 	t := typeOf(object)
+	if t.isWorkload() {
+		return true
+	}
+	if !p.isRollout {
+		return p.hasOptedIn(object)
+	}
+	if t.kind == "" || annotations(object)[WaitAnnotation] == "false" {
+		return false
+	}
+	return MayHaveHealth(kube.Object(object).Ref())
+}
+
+// MayHaveHealth reports whether Clouddriver or a rule can report a resource of this kind as unhealthy.
+func MayHaveHealth(ref kube.Ref) bool {
+	return ref.IsWorkload() || ref.HasKind("horizontalpodautoscaler") || !ref.IsNativeKind()
+}
+
+// hasOptedIn reports whether an annotation or a rule makes every stage wait for a custom resource.
+func (p Policy) hasOptedIn(object map[string]any) bool {
+	t := typeOf(object)
 	if !t.isCustom() {
-		return t.isWorkload()
+		return false
 	}
 	if wait, err := parseWaitAnnotation(annotations(object)[WaitAnnotation]); err == nil {
 		return wait
 	}
 	return p.Rules.find(t).Wait
+}
+
+// HasRule reports whether a custom resource is healthy only once its status says so. That is true if it has opted in,
+// or if its kind has a built-in rule or an expression.
+func (p Policy) HasRule(object map[string]any) bool {
+	if !typeOf(object).isCustom() {
+		return false
+	}
+	_, hasBuiltInRule := findKindRule(object)
+	return hasBuiltInRule || p.findRule(object).hasExpression() || p.hasOptedIn(object)
+}
+
+// findRule returns the configured rule of a custom resource, or the zero Rule. A rule for any kind does not describe a
+// particular one, so it applies only after an opt-in.
+func (p Policy) findRule(object map[string]any) Rule {
+	rule := p.Rules.find(typeOf(object))
+	if rule.Kind == "*" && !p.hasOptedIn(object) {
+		return Rule{}
+	}
+	return rule
 }
 
 // NeedsWholeObject reports whether the object's health depends on an expression, which can read the fields that a
@@ -127,8 +191,7 @@ func (p Policy) NeedsWholeObject(object map[string]any) bool {
 	if !t.isCustom() || !p.ShouldWaitFor(object) {
 		return false
 	}
-	rule := p.Rules.find(t)
-	return rule.Healthy != nil || rule.Failed != nil
+	return p.findRule(object).hasExpression()
 }
 
 func newAssessment(status health.Status) Assessment {

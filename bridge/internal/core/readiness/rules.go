@@ -16,7 +16,7 @@ import (
 type Rule struct {
 	// APIGroup and Kind are patterns, with * as a wildcard. Kind is not case-sensitive.
 	APIGroup, Kind string
-	// Wait turns on waiting for the resources that have no WaitAnnotation.
+	// Wait makes a stage wait for the resources that have no WaitAnnotation.
 	Wait bool
 	// Healthy replaces the default check of the kind. Failed is evaluated before either of them. Both may be nil.
 	Healthy, Failed *Expression
@@ -62,6 +62,8 @@ func (r Rule) Matches(group, kind string) bool {
 	return glob.Match(r.APIGroup, group) && glob.Match(strings.ToLower(r.Kind), strings.ToLower(kind))
 }
 
+func (r Rule) hasExpression() bool { return r.Healthy != nil || r.Failed != nil }
+
 // Rules holds the configured rules for custom resources, and never changes. A nil *Rules has no configured rules.
 type Rules struct{ list []Rule }
 
@@ -103,7 +105,7 @@ func (r Rule) check(object map[string]any) health.Status {
 	if status, observed := checkObservedGeneration(object); !observed {
 		return status
 	}
-	if r.Failed == nil && r.Healthy == nil {
+	if !r.hasExpression() {
 		return checkKind(object)
 	}
 	variables := newVariables(object)

@@ -17,8 +17,7 @@ import (
 type Cluster interface {
 	// Get returns an object, or nil if the object does not exist.
 	Get(kind, namespace, name string) (map[string]any, error)
-	// List calls visit for each object of a kind. A kind that does not exist, or that the account is not permitted to
-	// list, has no objects.
+	// List calls visit for each object of a kind. A kind that does not exist has no objects.
 	List(kind, namespace string, visit func(map[string]any)) error
 }
 
@@ -54,7 +53,7 @@ func mayDependOnUsers(object map[string]any) bool {
 	return t.group == "apps" && t.kind == "Deployment" && IsScaledToZero(object)
 }
 
-// findAwaitedUsers returns the users of a workload's template that have opted in to health checks.
+// findAwaitedUsers returns the users of a workload's template that the policy waits for.
 func (p Policy) findAwaitedUsers(cluster Cluster, workload map[string]any) (users []map[string]any, _ error) {
 	if !mayDependOnUsers(workload) {
 		return nil, nil
@@ -135,7 +134,7 @@ func (p Policy) checkTemplateUser(user, source map[string]any) health.Status {
 		return status
 	}
 	if argoHasObserved(user, source) {
-		return p.Rules.find(typeOf(user)).check(user)
+		return p.findRule(user).check(user)
 	}
 	// Show the status, because a controller that rejects the template may never record that it has observed it.
 	return progressing(fmt.Sprintf("the controller has not observed the latest change of %s (last status: %s)",

@@ -50,7 +50,7 @@ type Checker struct {
 type checkedStep struct {
 	plan.Step
 
-	// needsHealthCheck is true if the object is a workload, or a custom resource that has opted in to health checks.
+	// needsHealthCheck is true if the object is a workload, or another resource that the policy waits for.
 	needsHealthCheck bool
 }
 
@@ -169,13 +169,13 @@ func (c *Checker) needsHealthCheck(ctx context.Context, step plan.Step) bool {
 		return true
 	case step.Manifest != nil:
 		return policy.ShouldWaitFor(step.Manifest)
-	case step.Ref.IsNativeKind():
+	case !readiness.MayHaveHealth(step.Ref):
 		return false
 	}
-	// A patch or a scale has no manifest, so only the live object shows whether it has opted in. If the object cannot
-	// be read, assume that it has.
+	// A patch or a scale has no manifest, so only the live object shows whether it has opted out. If the object cannot
+	// be read, assume that it has not.
 	live, a := c.Client.Get(ctx, c.MemberName, step.Ref)
-	return !a.OK() || policy.ShouldWaitFor(live)
+	return !a.OK() || live == nil || policy.ShouldWaitFor(live)
 }
 
 // readCurrentStatus reads and assesses a step's object. The first read after a change waits briefly for the object's

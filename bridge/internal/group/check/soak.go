@@ -194,6 +194,9 @@ func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStat
 	}
 	c.updateSoak(key, func(s *history.SoakedObject) { s.PodsListedAt = time.Time{} })
 
+	if o.mayBeRoutine && pods == nil {
+		return unknownHealth(o.problem)
+	}
 	// An autoscaler, a new node or a drain is neither a failure nor proof of health.
 	s := c.Detail.Objects[key].Soak
 	if isOnlyScaling(s, o.live) || keepsReadyPods(s, o.live, pods) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/related"
 	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
@@ -38,6 +39,8 @@ type objectStatus struct {
 	healthyAt time.Time
 	// namesProbe is true if the problem names a failed probe.
 	namesProbe bool
+	// mayBeRoutine is readiness.Assessment.MayBeRoutine.
+	mayBeRoutine bool
 }
 
 func (o objectStatus) hasFailed() bool { return o.result != nil && o.result.Code != rollout.Success }
@@ -158,7 +161,7 @@ func (c *Checker) assessObject(ctx context.Context, step plan.Step, t *history.T
 	}
 
 	recordProgress(t, live)
-	status := c.applyPolicy(ctx, live, a.Outcome)
+	status := c.applyPolicy(ctx, step, live, a.Outcome)
 	problem := healthProblem(step, t.Ref, status, a.Outcome)
 	if status.IsUnknown {
 		return objectStatus{problem: problem}
@@ -180,6 +183,7 @@ func (c *Checker) assessObject(ctx context.Context, step plan.Step, t *history.T
 	}
 
 	o.problem = problem
+	o.mayBeRoutine = status.MayBeRoutine
 	o.resourceVersion = live.ResourceVersion()
 	o.namesProbe = slices.ContainsFunc(a.Outcome.GetCauses(), func(cause *linkv1.Cause) bool {
 		return cause.GetType() == linkv1.Cause_TYPE_PROBE_FAILURE
@@ -219,12 +223,18 @@ func (c *Checker) isRoutine(key string) bool {
 }
 
 // applyPolicy assesses a live object with the member's policy.
-func (c *Checker) applyPolicy(ctx context.Context, live kube.Object, outcome *linkv1.Outcome) readiness.Assessment {
+func (c *Checker) applyPolicy(ctx context.Context, step plan.Step, live kube.Object,
+	outcome *linkv1.Outcome) readiness.Assessment {
 	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
 	for _, cause := range outcome.GetCauses() {
 		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
 	}
-	return c.Policy.For(c.MemberName).AssessIn(c.Client.Related(ctx, c.MemberName), live, outcome.GetCauses())
+
+	policy, cluster := c.Policy.For(c.MemberName), c.Client.Related(ctx, c.MemberName)
+	if c.IsNewRevision(step.Ref.Key()) { // A resource that the agent cannot list may run the new pod template.
+		return policy.AssessIn(related.StrictReader{Reader: cluster}, live, outcome.GetCauses())
+	}
+	return policy.AssessIn(cluster, live, outcome.GetCauses())
 }
 
 // healthProblem describes a status without quoting a Secret.

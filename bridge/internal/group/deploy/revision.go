@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/related"
 	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
@@ -84,7 +85,7 @@ func (f *revisionFinder) recordNewRevisions(ctx context.Context, member string, 
 		if f.mayHaveStaleStatus(member, step, changes) {
 			f.addCustomResource(member)
 		}
-		if !f.runsPods(changes.client.Related(ctx, member), member, step, o) {
+		if !f.runsPods(related.StrictReader{Reader: changes.client.Related(ctx, member)}, member, step, o) {
 			continue
 		}
 
@@ -100,8 +101,12 @@ func (f *revisionFinder) recordNewRevisions(ctx context.Context, member string, 
 // mayHaveStaleStatus reports whether a step's object is an awaited custom resource in a stage that changes anything.
 // The change can reach the resource through any other object, and its status need not show whether it has.
 func (f *revisionFinder) mayHaveStaleStatus(member string, step plan.Step, changes *memberDiff) bool {
-	object := changes.objects[step.Ref.Key()].latest(step)
-	if step.Ref.IsNativeKind() || !f.policy.For(member).ShouldWaitFor(object) {
+	resource, policy := changes.objects[step.Ref.Key()], f.policy.For(member)
+	object := resource.latest(step)
+	if kube.ParseKindName(step.Ref.Kind).IsBuiltin() || !policy.ShouldWaitFor(object) {
+		return false
+	}
+	if !policy.HasRule(object) && resource.hasNoStatus() { // No controller reports on it, so a soak shows nothing.
 		return false
 	}
 	for _, o := range changes.objects {
@@ -120,6 +125,11 @@ func (m *memberDiff) templateSourceOf(workload *objectDiff) *objectDiff {
 		}
 	}
 	return workload
+}
+
+// hasNoStatus reports whether an object already exists, and has no status. o may be nil.
+func (o *objectDiff) hasNoStatus() bool {
+	return o != nil && o.live != nil && len(o.live.NestedObject("status")) == 0
 }
 
 // latest returns the best known state of a step's object after the stage, or nil. o may be nil.
@@ -229,10 +239,12 @@ func (f *revisionFinder) needsSoak(account string, step plan.Step) bool {
 	case step.IsTrafficPatch, step.Ref.HasKind("job"), op.GetDelete() != nil, op.GetRolloutPause() != nil,
 		op.GetScale() != nil && op.GetScale().GetReplicas() == 0:
 		return false
+	case step.Ref.HasKind("horizontalpodautoscaler"): // It leaves nothing running that could fail later.
+		return false
 	case step.Manifest != nil:
 		return f.policy.For(account).ShouldWaitFor(step.Manifest)
 	}
-	// Only the live object shows whether a patched custom resource has opted in to health checks, so assume that it
-	// has.
+	// Only the live object shows whether a patched custom resource has opted out of health checks, so assume that
+	// it has not.
 	return step.Ref.IsWorkload() || !step.Ref.IsNativeKind()
 }

@@ -11,7 +11,10 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-var errInvalidResponse = errors.New("the cluster's response is not a Kubernetes object")
+var (
+	errInvalidResponse = errors.New("the cluster's response is not a Kubernetes object")
+	errForbidden       = errors.New("the agent is not permitted to list this kind; add it to the agent's RBAC rules")
+)
 
 // Reader runs a read in one account. It implements readiness.Cluster.
 type Reader func(op *linkv1.Operation) (outcome *linkv1.Outcome, output []byte, err error)
@@ -32,10 +35,25 @@ func (read Reader) Get(kind, namespace, name string) (map[string]any, error) {
 // List calls visit for each object of a kind. A kind that the account is not permitted to list has no objects, because
 // the account does not manage that kind, and no retry can succeed.
 func (read Reader) List(kind, namespace string, visit func(map[string]any)) error {
-	outcome, output, err := read(&linkv1.Operation{Operation: &linkv1.Operation_List{
-		List: &linkv1.List{Kinds: []string{kind}, Namespace: namespace}}})
-	if isMissing(outcome) || onlyFailure(outcome).GetReason() == "Forbidden" {
+	err := StrictReader{read}.List(kind, namespace, visit)
+	if errors.Is(err, errForbidden) {
 		return nil
+	}
+	return err
+}
+
+// StrictReader is a Reader for a check that must not pass without having run.
+type StrictReader struct{ Reader }
+
+// List calls visit for each object of a kind. It fails if the account is not permitted to list the kind.
+func (r StrictReader) List(kind, namespace string, visit func(map[string]any)) error {
+	outcome, output, err := r.Reader(&linkv1.Operation{Operation: &linkv1.Operation_List{
+		List: &linkv1.List{Kinds: []string{kind}, Namespace: namespace}}})
+	if isMissing(outcome) {
+		return nil
+	}
+	if onlyFailure(outcome).GetReason() == "Forbidden" {
+		return errForbidden
 	}
 	if message := kubectl.ErrorMessage(nil, outcome, err); message != "" {
 		return errors.New(message)
