@@ -27,6 +27,7 @@ final class Hooks implements BeanPostProcessor {
     for (OptionalParts.Entry part : OptionalParts.ALL) {
       parts.add(part.name, part.impact, core, part);
     }
+    core.rejectAccountWrites(() -> parts.hasFailed("health"));
     Beans.register(core.beans, "fairleadControllerCheck", SmartInitializingSingleton.class,
         () -> this::reportMissingHooks);
 

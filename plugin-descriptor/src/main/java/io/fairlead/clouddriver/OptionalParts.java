@@ -19,7 +19,7 @@ final class OptionalParts {
       new Entry("rollout", "RolloutPart",
           "groups cannot be changed, annotations are not validated, and operations can ignore defaultNamespace"),
       new Entry("health", "HealthPart",
-          "stages get Clouddriver's own status instead of the bridge's health results"),
+          "stages get no health results from the bridge, so a failure of the part blocks changes to single accounts"),
       new Entry("deck", "DeckPart",
           "Deck shows no rollouts or banners, and its resource pickers are empty for groups"),
       new Entry("probes", "ProbesPart",

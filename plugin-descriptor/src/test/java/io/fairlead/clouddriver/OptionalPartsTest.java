@@ -19,6 +19,7 @@ import com.netflix.spinnaker.kork.dynamicconfig.DynamicConfigService;
 import io.fairlead.clouddriver.core.Part;
 import io.fairlead.clouddriver.core.accounts.AccountSourceTest;
 import io.fairlead.clouddriver.core.base.Beans;
+import io.fairlead.clouddriver.core.base.Clouddriver;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.Settings;
 import io.fairlead.clouddriver.core.client.FakeBridge;
@@ -42,6 +43,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.objectweb.asm.ClassReader;
 import org.objectweb.asm.ClassWriter;
+import org.objectweb.asm.MethodVisitor;
 import org.objectweb.asm.Opcodes;
 import org.objectweb.asm.Type;
 import org.objectweb.asm.tree.AbstractInsnNode;
@@ -79,6 +81,31 @@ class OptionalPartsTest {
     FileSystemUtils.copyRecursively(Path.of(FairleadPluginTest.PLUGIN_CLASSES.toURI()), classes);
     bridge = new FakeBridge(dir);
     bridge.execute = (request, out) -> FakeBridge.exit(out, "{}");
+    extraBeans.put("manifestController", createController(Clouddriver.MANIFEST_CONTROLLER));
+    extraBeans.put("jobController", createController(Clouddriver.JOB_CONTROLLER));
+  }
+
+  /** Returns an object of a class with the given name, and with the fields that the health part replaces. */
+  private static Object createController(String className) throws ReflectiveOperationException {
+    ClassWriter writer = new ClassWriter(ClassWriter.COMPUTE_MAXS);
+    String parent = Type.getInternalName(Controller.class);
+    writer.visit(Opcodes.V11, Opcodes.ACC_PUBLIC, className.replace('.', '/'), null, parent, null);
+    MethodVisitor constructor = writer.visitMethod(Opcodes.ACC_PUBLIC, "<init>", "()V", null, null);
+    constructor.visitVarInsn(Opcodes.ALOAD, 0);
+    constructor.visitMethodInsn(Opcodes.INVOKESPECIAL, parent, "<init>", "()V", false);
+    constructor.visitInsn(Opcodes.RETURN);
+    constructor.visitMaxs(0, 0);
+    byte[] code = writer.toByteArray();
+
+    return new ClassLoader(Controller.class.getClassLoader()) {
+      final Class<?> type = defineClass(className, code, 0, code.length);
+    }.type.getConstructor().newInstance();
+  }
+
+  /** The superclass of the fake controllers. */
+  public static class Controller {
+    Runnable requestQueue = () -> {};
+    List<Object> jobProviders = List.of();
   }
 
   @AfterEach
@@ -174,10 +201,22 @@ class OptionalPartsTest {
   }
 
   private void assertCoreWorks() {
+    assertCoreWorks("");
+  }
+
+  /** Asserts that the core works, and that an account can be changed unless the failed part is that for health. */
+  private void assertCoreWorks(String failedPart) {
     CredentialsDefinitionSource<?> source = beans.getBean("fairleadAccountSource", CredentialsDefinitionSource.class);
     assertEquals(List.of("fleet", "prod", "stock"),
         source.getCredentialsDefinitions().stream().map(CredentialsDefinition::getName).collect(Collectors.toList()));
-    assertEquals(JobResult.Result.SUCCESS, run("prod", "apply", "-f", "-").getResult());
+    JobResult<String> change = run("prod", "apply", "-f", "-");
+    if (failedPart.equals("health")) {
+      assertTrue(change.getError().contains("account \"prod\" cannot be changed"), change.getError());
+      assertEquals(List.of(), listCommands());
+      assertEquals(JobResult.Result.SUCCESS, run("prod", "get", "pod", "web").getResult());
+    } else {
+      assertEquals(JobResult.Result.SUCCESS, change.getResult(), change.getError());
+    }
     assertEquals("prod", listCommands().get(0).path("account").asText());
     assertEquals("kubernetes", beans.getBean("fairleadAnchors", Provider.class).getProviderName());
     assertEquals("UP", beans.getBean(HealthIndicator.class).health().getStatus().getCode());
@@ -278,7 +317,7 @@ class OptionalPartsTest {
     changePart(name, OptionalPartsTest::breakConstructor);
     start();
 
-    assertCoreWorks();
+    assertCoreWorks(name);
     assertOnlyWarning("the plugin's part \"" + name + "\" failed to load (java.lang.IllegalStateException)");
     assertGroupWrites(name);
     assertEquals(!name.equals("rollout"), beans.containsBean("fairleadTaskLeases"));
@@ -290,9 +329,18 @@ class OptionalPartsTest {
     changePart(name, OptionalPartsTest::breakMethods);
     start();
 
-    assertCoreWorks();
+    assertCoreWorks(name);
     assertOnlyWarning("the plugin's part \"" + name + "\" failed to extend ");
     assertGroupWrites(name);
+  }
+
+  @Test
+  void rejectsChangesIfHealthPartFindsNoController() throws Exception {
+    extraBeans.remove("manifestController");
+    start();
+
+    assertCoreWorks("health");
+    assertGroupWrites("health");
   }
 
   @Test

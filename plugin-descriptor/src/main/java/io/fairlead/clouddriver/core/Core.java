@@ -40,6 +40,7 @@ public final class Core {
   private final Part parts;
   private volatile AgentJobExecutor executor;
   private volatile BooleanSupplier allowsGroupWrites = () -> false;
+  private volatile BooleanSupplier hasLostHealthResults = () -> false;
 
   /** The self-check must already know where Clouddriver keeps its cache. */
   public Core(DefaultListableBeanFactory beans, Clouddriver clouddriver, SelfCheck selfCheck, Part parts) {
@@ -77,7 +78,7 @@ public final class Core {
       log.info("Fairlead: intercepting commands for agent accounts from {} ({})", name,
           bean.getClass().getSimpleName());
       executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, BridgeClient.IDLE_TIMEOUT,
-          BridgeRetry.DEFAULT, this::isReadOnlyGroup, parts::addToCommand);
+          BridgeRetry.DEFAULT, this::findWriteRejection, parts::addToCommand);
       return executor;
     }
     return accountHooks.wrap(cacheHooks.wrap(bean));
@@ -115,8 +116,24 @@ public final class Core {
     allowsGroupWrites = condition;
   }
 
-  private boolean isReadOnlyGroup(String name) {
-    return !allowsGroupWrites.getAsBoolean() && isGroup(name);
+  /**
+   * Rejects the changes of single accounts while a condition holds, because their stages could succeed without the
+   * bridge's health results. A group does not depend on those results, because the bridge checks its waves.
+   */
+  public void rejectAccountWrites(BooleanSupplier condition) {
+    hasLostHealthResults = condition;
+  }
+
+  private String findWriteRejection(String name) {
+    if (!allowsGroupWrites.getAsBoolean() && isGroup(name)) {
+      return "group \"" + name + "\" cannot be changed, because the plugin's part for rollouts is missing or has "
+          + "failed (see \"fairlead doctor\"); run the stage on each member's account";
+    }
+    if (hasLostHealthResults.getAsBoolean() && !isGroup(name)) {
+      return "account \"" + name + "\" cannot be changed, because the plugin's part for health checks has failed "
+          + "(see \"fairlead doctor\"); deploy to a group, or use \"fairlead kubectl\"";
+    }
+    return null;
   }
 
   private StatusRequest buildStatusRequest() {

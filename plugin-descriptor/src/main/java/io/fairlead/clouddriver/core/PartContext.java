@@ -32,6 +32,12 @@ public final class PartContext {
     return slot.isWorking();
   }
 
+  /** Marks the part as failed without an exception, and adds a self-check warning. */
+  public void reportFailure(String warning) {
+    slot.markFailed();
+    core.selfCheck.addWarning(warning);
+  }
+
   /** Makes an object available to later parts. */
   public <T> void provide(Class<T> type, T object) {
     registrations.add(() -> providedByAll.put(type, object));

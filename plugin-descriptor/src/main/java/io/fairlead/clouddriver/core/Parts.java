@@ -9,9 +9,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -38,7 +38,6 @@ public final class Parts implements Part {
   final class Slot {
     private final String name;
     private final String impact;
-    private final AtomicBoolean hasFailed = new AtomicBoolean();
     private final HookGuard hooks = new HookGuard(error -> reportFailure("serve a request", error));
     /** This is null unless the part was created. */
     private volatile Part part;
@@ -49,7 +48,11 @@ public final class Parts implements Part {
     }
 
     boolean isWorking() {
-      return part != null && !hasFailed.get();
+      return part != null && !hasFailed(name);
+    }
+
+    void markFailed() {
+      failedParts.add(name);
     }
 
     /** Runs a call, and reports its failure instead of throwing. {@code action} completes "failed to". */
@@ -63,7 +66,7 @@ public final class Parts implements Part {
 
     /** Reports only the first failure as a warning, because a part can fail for every bean and every command. */
     private void reportFailure(String action, Throwable failure) {
-      if (hasFailed.getAndSet(true)) {
+      if (!failedParts.add(name)) {
         log.debug("Fairlead: part \"{}\" failed to {}", name, action, failure);
         return;
       }
@@ -80,6 +83,7 @@ public final class Parts implements Part {
   private final SelfCheck selfCheck;
   private final List<Slot> slots = new CopyOnWriteArrayList<>();
   private final List<String> absentParts = new CopyOnWriteArrayList<>();
+  private final Set<String> failedParts = ConcurrentHashMap.newKeySet();
   /** The objects that parts provide to later parts, by type. */
   private final Map<Class<?>, Object> provided = new ConcurrentHashMap<>();
 
@@ -103,6 +107,11 @@ public final class Parts implements Part {
       slot.part = part.get();
       slots.add(slot);
     });
+  }
+
+  /** Reports whether a part has failed. A part that the jar does not contain has not. */
+  public boolean hasFailed(String name) {
+    return failedParts.contains(name);
   }
 
   private void callEach(Supplier<String> action, Consumer<Part> call) {

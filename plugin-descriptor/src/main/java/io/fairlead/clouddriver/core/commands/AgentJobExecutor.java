@@ -31,7 +31,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Callable;
-import java.util.function.Predicate;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -70,7 +70,7 @@ public final class AgentJobExecutor implements JobExecutor {
   private final Duration idleTimeout;
   private final BridgeRetry taskRetry;
   private final NamespaceLists namespaces;
-  private final Predicate<String> isReadOnlyGroup;
+  private final Function<String, String> findWriteRejection;
   private final RequestExtension extension;
 
   /** Adds fields to the protocol's {@code ExecuteRequest} for each command. */
@@ -83,17 +83,17 @@ public final class AgentJobExecutor implements JobExecutor {
    * heartbeats while a command runs.
    */
   public AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout) {
-    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT, account -> false,
+    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT, account -> null,
         (account, isReadOnly, request) -> {});
   }
 
   /**
    * {@code taskRetry} determines how long the commands of a task wait for an unavailable bridge. {@code
-   * isReadOnlyGroup} matches the groups that no command may change.
+   * findWriteRejection} returns why no command may change an account or a group, or null.
    */
   public AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout,
-      BridgeRetry taskRetry, Predicate<String> isReadOnlyGroup, RequestExtension extension) {
-    this.isReadOnlyGroup = isReadOnlyGroup;
+      BridgeRetry taskRetry, Function<String, String> findWriteRejection, RequestExtension extension) {
+    this.findWriteRejection = findWriteRejection;
     this.extension = extension;
     this.taskRetry = taskRetry;
     this.delegate = delegate;
@@ -170,8 +170,9 @@ public final class AgentJobExecutor implements JobExecutor {
     if (scope.handles(account)) {
       return runInScope(scope, arguments, request, consumer);
     }
-    if (!isReadOnly(arguments) && isReadOnlyGroup.test(account)) {
-      return toJobResult(rejectGroupWrite(account), consumer);
+    String rejection = isReadOnly(arguments) ? null : findWriteRejection.apply(account);
+    if (rejection != null) {
+      return toJobResult(new CommandResult("", "error: " + rejection + "; nothing was changed\n", false), consumer);
     }
     // A namespace list must not look up the user, because Fiat's own request for the accounts waits for it. A poll
     // caches the namespaces, so it needs more than their names.
@@ -179,12 +180,6 @@ public final class AgentJobExecutor implements JobExecutor {
       return toJobResult(namespaces.list(account, () -> runRead(account, buildRequest(account, arguments))), consumer);
     }
     return runOnBridge(account, arguments, request, consumer);
-  }
-
-  private static CommandResult rejectGroupWrite(String group) {
-    return new CommandResult("", "error: group \"" + group + "\" cannot be changed, because the plugin's part for "
-        + "rollouts is missing or has failed (see \"fairlead doctor\"); run the stage on each member's account; "
-        + "nothing was changed\n", false);
   }
 
   private <T> JobResult<T> runOnBridge(String account, List<String> arguments, JobRequest request,

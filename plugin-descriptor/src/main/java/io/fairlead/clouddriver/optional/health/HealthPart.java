@@ -11,6 +11,7 @@ import java.util.concurrent.ConcurrentSkipListSet;
 
 /** Connects this package to Clouddriver's ManifestController and JobController. */
 public final class HealthPart implements Part {
+  private final PartContext context;
   private final Core core;
   private final HoldLimiter limiter;
   private final CacheTables tables;
@@ -18,6 +19,7 @@ public final class HealthPart implements Part {
       new ConcurrentSkipListSet<>(Set.of(Clouddriver.MANIFEST_CONTROLLER, Clouddriver.JOB_CONTROLLER));
 
   public HealthPart(PartContext context) {
+    this.context = context;
     this.core = context.core;
     this.limiter = context.find(HoldLimiter.class).orElseGet(HoldLimiter::disabled);
     this.tables = context.find(CacheTables.class).orElse(CacheTables.UNKNOWN);
@@ -35,7 +37,7 @@ public final class HealthPart implements Part {
   }
 
   private StatusInterceptor createInterceptor() {
-    return new StatusInterceptor(limiter, core::isAgentAccount, core.selfCheck::addWarning);
+    return new StatusInterceptor(limiter, core::isAgentAccount, context::reportFailure);
   }
 
   private String findCachedApplication(String type, String id) {
@@ -44,7 +46,7 @@ public final class HealthPart implements Part {
 
   @Override
   public void reportMissingHooks() {
-    missingControllers.forEach(controller -> core.selfCheck.addWarning("this Clouddriver has no " + controller
-        + ", so the holds and health results of its endpoints are disabled"));
+    missingControllers.forEach(controller -> context.reportFailure("this Clouddriver has no " + controller
+        + StatusInterceptor.FAILURE_IMPACT));
   }
 }

@@ -36,6 +36,9 @@ public final class StatusInterceptor {
    */
   private static final Duration MANIFEST_WINDOW = Duration.ofSeconds(4), JOB_WINDOW = Duration.ofSeconds(9);
 
+  /** The end of each warning about a failed hook. */
+  static final String FAILURE_IMPACT = ", so stages cannot check health, and cannot change single agent accounts";
+
   /** Runs a read in the way that Clouddriver would, which may be on another thread. */
   private interface Dispatcher {
     Object dispatch(Callable<?> read) throws Exception;
@@ -68,7 +71,7 @@ public final class StatusInterceptor {
     }
     ReflectionUtils.makeAccessible(field);
     Object queue = ReflectionUtils.getField(field, controller);
-    Proxies.Handler handler = HookGuard.protect(queue, (method, arguments) -> {
+    Proxies.Handler handler = HookGuard.protect(createFallback(field.getType(), queue, "execute"), (method, arguments) -> {
       if (arguments == null || arguments.length < 2 || !(arguments[1] instanceof Callable)
           || !isChecked(arguments[0])) {
         return method.invoke(queue, arguments);
@@ -101,11 +104,30 @@ public final class StatusInterceptor {
   }
 
   private Object wrap(Object jobProvider) {
-    return Proxies.wrap(JobProvider.class, HookGuard.protect(jobProvider, (method, arguments) ->
+    Object fallback = createFallback(JobProvider.class, jobProvider, "collectJob");
+    return Proxies.wrap(JobProvider.class, HookGuard.protect(fallback, (method, arguments) ->
         method.getName().equals("collectJob") && isChecked(arguments[0])
             ? readStatus((String) arguments[0], () -> method.invoke(jobProvider, arguments), Callable::call,
                 RunJobStatus::apply, JOB_WINDOW, false)
             : method.invoke(jobProvider, arguments)));
+  }
+
+  /** Returns what serves the calls after this part has broken. It is Clouddriver's object, except for checked reads. */
+  private Object createFallback(Class<?> type, Object target, String readMethod) {
+    return Proxies.wrap(type, (method, arguments) -> {
+      if (method.getName().equals(readMethod) && isChecked(arguments[0])) {
+        rejectUncheckedStatus();
+      }
+      return method.invoke(target, arguments);
+    });
+  }
+
+  /** Fails a read unless its result is only displayed. A stage could otherwise succeed on Clouddriver's own status. */
+  private static void rejectUncheckedStatus() {
+    if (!RequestContext.isFromDeck()) {
+      throw new IllegalStateException("Fairlead: the resource's health is unknown, because the plugin's part for "
+          + "health checks has failed (see \"fairlead doctor\")");
+    }
   }
 
   /**
@@ -160,6 +182,7 @@ public final class StatusInterceptor {
       return updater.apply(result, health);
     } catch (ReflectiveOperationException | RuntimeException e) {
       warnUnsupported(result.getClass(), e.getClass().getName());
+      rejectUncheckedStatus();
       return false;
     }
   }
@@ -181,7 +204,6 @@ public final class StatusInterceptor {
 
   /** The problem must not be an exception's message, which can quote a resource. */
   private void warnUnsupported(Class<?> type, String problem) {
-    onWarning.accept("the plugin cannot extend " + type.getName() + " (" + problem
-        + "), so its reads are not held and do not include the bridge's health results");
+    onWarning.accept("the plugin cannot extend " + type.getName() + " (" + problem + ")" + FAILURE_IMPACT);
   }
 }

@@ -6,6 +6,7 @@
  * <ul>
  *   <li>The bridge decides whether a resource is healthy. This package only applies the result.
  *   <li>A result can make Clouddriver's status worse, but never better.
+ *   <li>A stage never gets Clouddriver's own status because this package has failed. Its read fails instead.
  *   <li>Only Orca's reads of agent accounts and groups are held.
  *   <li>Text from a cluster reaches a status message only through {@code DisplayText}.
  * </ul>

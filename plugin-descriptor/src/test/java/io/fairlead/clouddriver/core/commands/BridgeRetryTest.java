@@ -47,7 +47,7 @@ class BridgeRetryTest {
     TaskRepository.threadLocalTask.set(owner);
     try {
       return new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20),
-          BridgeClient.IDLE_TIMEOUT, retry, account -> false, (account, isReadOnly, request) -> {})
+          BridgeClient.IDLE_TIMEOUT, retry, account -> null, (account, isReadOnly, request) -> {})
           .runJob(new JobRequest(List.of(("agent://a " + arguments).split(" "))));
     } finally {
       TaskRepository.threadLocalTask.remove();

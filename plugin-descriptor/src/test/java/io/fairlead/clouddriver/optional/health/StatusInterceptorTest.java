@@ -29,6 +29,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -334,7 +335,17 @@ class StatusInterceptorTest {
   }
 
   @Test
-  void warnsAndWorksAsBeforeWithUnsupportedClasses() throws Throwable {
+  void keepsFailingCheckedReadsAfterLinkageError() throws Throwable {
+    assertThrows(ExecutionException.class, () -> controller.requestQueue.execute("prod", () -> {
+      throw new NoSuchMethodError("gone");
+    }));
+
+    assertThrows(IllegalStateException.class, () -> controller.requestQueue.execute("prod", () -> "stable"));
+    assertEquals("stable", controller.requestQueue.execute("stock", () -> "stable"));
+  }
+
+  @Test
+  void warnsAndFailsReadWithUnsupportedClasses() throws Throwable {
     var unsupported = new Object() {
       final Object requestQueue = queue;
       final Object jobProviders = otherProvider;
@@ -345,7 +356,9 @@ class StatusInterceptorTest {
     assertSame(otherProvider, unsupported.jobProviders);
     bridge.execute = response("unstable", FAILED);
     for (int read = 0; read < 2; read++) {
-      assertEquals("unstable", controller.requestQueue.execute("prod", () -> kubectl("prod", "get deployment web")));
+      Exception failure = assertThrows(IllegalStateException.class,
+          () -> controller.requestQueue.execute("prod", () -> kubectl("prod", "get deployment web")));
+      assertTrue(failure.getMessage().contains("health is unknown"), failure.getMessage());
     }
     assertNull(controller.requestQueue.execute("prod", () -> null));
 

@@ -71,7 +71,7 @@ class GroupOperationTest {
     bridge.execute = this::respondToRead;
     client = new BridgeClient(bridge.settings());
     executor = new AgentJobExecutor(null, client, Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT,
-        BridgeRetry.DEFAULT, account -> false,
+        BridgeRetry.DEFAULT, account -> null,
         (account, isReadOnly, request) -> request.put("access", userAccess.lookUp(account)));
     TaskRepository.threadLocalTask.set(task);
     MDC.put(RequestContext.USER, "ann");
