@@ -46,8 +46,7 @@ func copyMetadata(to, from kube.Object, application string, trafficLabels []stri
 		}
 	}
 	for name, value := range from.NestedObject("metadata", "annotations") {
-		if strings.HasPrefix(name, "artifact.spinnaker.io/") || strings.HasPrefix(name, "moniker.spinnaker.io/") ||
-			name == trafficAnnotation {
+		if mayBeWrittenByClouddriver(name) {
 			set("annotations", name, value, false)
 		}
 	}
@@ -59,6 +58,14 @@ func copyMetadata(to, from kube.Object, application string, trafficLabels []stri
 			set("labels", name, value, false)
 		}
 	}
+}
+
+// mayBeWrittenByClouddriver reports whether an annotation is Spinnaker's, and is not an instruction that only a
+// manifest can give. Removing such an instruction from a manifest is a difference.
+func mayBeWrittenByClouddriver(annotation string) bool {
+	domain, _, _ := strings.Cut(annotation, "/")
+	subject, isSpinnakers := strings.CutSuffix(domain, ".spinnaker.io")
+	return isSpinnakers && subject != "strategy" && subject != "caching"
 }
 
 // ensureMap returns a field's object, and creates it if the field is not set.
