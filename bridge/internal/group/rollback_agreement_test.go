@@ -63,7 +63,8 @@ func TestRollout_IgnoresOnlyRoutineWrites(t *testing.T) {
 		"a key from a controller": {mergePatchCommand("configmap/settings", `{"data":{"b":"1"},"metadata":`+
 			`{"managedFields":[{"manager":"injector","fieldsV1":{"f:data":{"f:b":{}}}}]}}`), ""},
 		"a key from a person": {mergePatchCommand("configmap/settings", `{"data":{"b":"1"},"metadata":`+
-			`{"managedFields":[{"manager":"kubectl-edit","fieldsV1":{"f:data":{"f:b":{}}}}]}}`), "no longer has"},
+			`{"managedFields":[{"manager":"kubectl-edit","fieldsV1":{"f:data":{"f:b":{}}}}]}}`), ""},
+		"a key of the manifest": {mergePatchCommand("configmap/settings", `{"data":{"a":"other"}}`), "no longer has"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployVersion("1"))

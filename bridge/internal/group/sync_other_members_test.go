@@ -47,9 +47,6 @@ func TestSyncOnConnect_CopiesOnlyWhatOtherMembersRun(t *testing.T) {
 		{"hotfix in one member", "1 fix -", "MembersDisagree", func(_ *testing.T, w *fixture) {
 			w.kubectl("shop-01", applyWeb("fix"))
 		}},
-		{"hotfix that adds a field", "1 1 -", "MembersDisagree", func(_ *testing.T, w *fixture) {
-			w.addField("shop-01", "kubectl-patch")
-		}},
 		{"deploy through another group", "2 2 -", "MembersDisagree", func(t *testing.T, w *fixture) {
 			w.rollOutToOtherGroup(t, deployStage(applyWeb("2")), "shop-00", "shop-01")
 		}},
@@ -260,7 +257,7 @@ func TestSync_SkipsReleaseThatNoOtherMemberRuns(t *testing.T) {
 		"hotfix": {"fix fix -", "MembersDisagree", func(w *fixture, member string) {
 			w.kubectl(member, applyWeb("fix"))
 		}},
-		"added field": {"1 1 -", "MembersDisagree", func(w *fixture, member string) { w.addField(member, "kubectl-set") }},
+		"added field": {"1 1 1", "", func(w *fixture, member string) { w.addField(member, "kubectl-set") }},
 		"delete": {"- - -", "MembersDisagree", func(w *fixture, member string) {
 			w.kubectl(member, inNamespace("delete deployment/web"))
 		}},
@@ -305,14 +302,10 @@ func TestSync_CopiesReleaseThatItRepairsInOtherMembers(t *testing.T) {
 	})
 }
 
-func TestSyncOnConnect_IgnoresFieldThatWasAddedBeforeDeploy(t *testing.T) {
+func TestSyncOnConnect_IgnoresFieldThatManifestDoesNotSet(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.leaveBehind(t)
 		w.addField("shop-00", "kubectl-set")
-		w.edit("shop-00", func(c *fakeCluster) {
-			c.objects[webKey].NestedObject("metadata").ListField("managedFields")[0]["time"] =
-				time.Now().Add(-time.Hour).Format(time.RFC3339)
-		})
 		w.syncAutomatically(t, time.Hour)
 		w.expectBehind(t, "- - -")
 	})
@@ -354,17 +347,4 @@ func TestSyncOnConnect_ChecksConfigMapThatMissedWorkloadUses(t *testing.T) {
 			w.expectBehind(t, "- - "+c.want)
 		})
 	}
-}
-
-func TestDrift_NotesAdditionThatBlocksSync(t *testing.T) {
-	withFixture(t, func(t *testing.T, w *fixture) {
-		w.deployWithout(t, "shop-02", applyWeb("1"))
-		w.addField("shop-01", "kubectl-set")
-		report, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
-		must.NoError(t, err)
-		expectText(t, toJSON(report), "fields were added since the deploy")
-		report, err = w.groups().Comparer.Drift(t.Context(), allVisible, "shops", []string{"shop-00", "shop-01"})
-		must.NoError(t, err)
-		expectSummary(t, report, "unchanged: deployment/n/web")
-	})
 }

@@ -21,7 +21,8 @@ type Fingerprint struct {
 	UID    string `json:"uid,omitempty"`
 	// ContentHash is the hash of the object's content. It is empty if the object has no content that can be compared.
 	ContentHash string `json:"content,omitempty"`
-	// VersionHash is the ContentHash that a controller would have without its restart triggers, if it has any.
+	// VersionHash is the ContentHash that a controller would have without the additions to its pod template
+	// (routine.go), if it has any.
 	VersionHash string `json:"version,omitempty"`
 	// PodTemplateHash is the hash of a controller's pod template. A new template is a new revision.
 	PodTemplateHash string `json:"template,omitempty"`
@@ -57,7 +58,7 @@ func (s *SharedDecoder) Fingerprint(o Object) Fingerprint {
 		if spec != nil {
 			content["spec"] = encodedSpec
 		}
-		f.ContentHash, f.PodTemplateHash, f.VersionHash = HashJSON(encodedSpec), HashJSON(template), versionHash(o)
+		f.ContentHash, f.PodTemplateHash, f.VersionHash = HashJSON(encodedSpec), HashJSON(template), s.versionHash(o)
 	case ref.HasKind("configMap", "secret"):
 		// Leave ContentHash empty for a ConfigMap or Secret without data, because a controller may add the data later,
 		// such as a CA bundle or a service account token.
@@ -85,7 +86,7 @@ func (s *SharedDecoder) ContentFingerprint(o Object) Fingerprint {
 	if spec = withoutReplicas(spec); spec["template"] != nil {
 		spec["template"] = s.encodedOrSelf(spec["template"])
 	}
-	f := Fingerprint{Exists: true, UID: o.UID(), ContentHash: HashJSON(spec), VersionHash: versionHash(o)}
+	f := Fingerprint{Exists: true, UID: o.UID(), ContentHash: HashJSON(spec), VersionHash: s.versionHash(o)}
 	f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 	return f
 }

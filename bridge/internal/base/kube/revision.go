@@ -12,7 +12,7 @@ type Revision struct {
 	Number int64
 	// PodTemplateHash is the value that Fingerprint.PodTemplateHash has while the workload uses the template.
 	PodTemplateHash string
-	// VersionHash is the hash of the template without its restart triggers.
+	// VersionHash is the hash of the template without its additions (routine.go).
 	VersionHash string
 	// CreatedAt is when the workload first had the template. A return to the template changes only Number.
 	CreatedAt time.Time
@@ -41,12 +41,13 @@ func (o Object) RevisionOf(workload Object) (Revision, bool) {
 	if number <= 0 || template == nil {
 		return Revision{}, false
 	}
+	version, _ := findAdditions(workload, workload.LastApplied()).removeFrom(template)
 	createdAt, _ := time.Parse(time.RFC3339, o.NestedObject("metadata").StringField("creationTimestamp"))
 	return Revision{
 		CreatedAt:       createdAt,
 		Number:          number,
 		PodTemplateHash: HashJSON(map[string]any(template)),
-		VersionHash:     HashJSON(withoutRestartTriggers(map[string]any(template))),
+		VersionHash:     HashJSON(map[string]any(version)),
 	}, true
 }
 

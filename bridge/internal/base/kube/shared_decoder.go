@@ -31,6 +31,8 @@ type sharedValue struct {
 	object map[string]any
 	// encoded returns the JSON that fingerprints hash. encodedAnnotations returns the same for a map of annotations.
 	encoded, encodedAnnotations func() encodedJSON
+	// lastApplied returns the last applied manifest in a map of annotations, or nil.
+	lastApplied func() Object
 }
 
 // Decode is like the function Decode, but also rejects text after the object. Content that it accepts is therefore
@@ -70,6 +72,14 @@ func (s *SharedDecoder) encodedOrSelf(value any) any {
 	return value
 }
 
+// lastApplied is like Object.LastApplied, but decodes the manifest of shared annotations only once.
+func (s *SharedDecoder) lastApplied(o Object) Object {
+	if shared := s.findObject(o.NestedObject("metadata")["annotations"]); shared != nil {
+		return shared.lastApplied()
+	}
+	return o.LastApplied()
+}
+
 // isSharedField reports whether a SharedDecoder shares the values of a field.
 func isSharedField(name string) bool { return name == "template" || name == "annotations" }
 
@@ -103,5 +113,6 @@ func (s *SharedDecoder) add(text []byte) {
 	v.encodedAnnotations = sync.OnceValue(func() encodedJSON {
 		return appendJSON(nil, hashedAnnotations(v.object))
 	})
+	v.lastApplied = sync.OnceValue(Object{"metadata": map[string]any{"annotations": v.object}}.LastApplied)
 	s.values = append(s.values, v)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/related"
 	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -210,8 +209,7 @@ func (c *Checker) findConcurrentChange(step plan.Step, t history.TrackedObject, 
 		return result(rollout.Conflict, "%s was deleted", t.Ref)
 	}
 
-	hasOtherVersion := !t.FingerprintAfter.Matches(current)
-	if hasOtherVersion && !c.isRoutine(step.Ref.Key()) && !diff.IsOnlyFilledIn(step.Manifest, live) {
+	if !t.StillHasChange(step, live, current) && !c.isRoutine(step.Ref.Key()) {
 		return result(rollout.Conflict, "%s no longer has this change", t.Ref)
 	}
 	return nil

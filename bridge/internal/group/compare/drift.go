@@ -72,7 +72,7 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
-	unrepeatable, isMissed, err := cr.findMissed(ctx, spec)
+	unrepeatable, err := cr.findMissed(ctx, spec)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
@@ -86,9 +86,6 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 	return run.compare(ctx, driftCommand, func(c *memberComparison) {
 		for _, o := range slices.Concat(objects, unrepeatable[c.member]) {
 			d := c.checkObject(spec, o)
-			if d.Action == diff.Unchanged && d.HasAdditions && isMissed[o.Key] { // This is no drift, but blocks a sync.
-				d.Note = "fields were added since the deploy"
-			}
 			if c.results = append(c.results, resourceResult{o.Step.Ref, d.Result}); c.problem.ReasonCode != "" {
 				return
 			}
@@ -96,18 +93,15 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 	})
 }
 
-// findMissed returns the deleted objects and the earlier versions whose change a member has missed, by member, and the
-// set of keys whose deploy any member has missed.
-func (cr *Comparer) findMissed(ctx context.Context, spec *groupspec.Spec) (unrepeatable map[string][]*DeployedObject,
-	deploys map[string]bool, err error) {
+// findMissed returns the deleted objects and the earlier versions whose change a member has missed, by member.
+func (cr *Comparer) findMissed(ctx context.Context, spec *groupspec.Spec) (map[string][]*DeployedObject, error) {
 	record, err := cr.DesiredState.LoadDeliveries(ctx, spec.Name)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	unrepeatable, deploys = map[string][]*DeployedObject{}, map[string]bool{}
+	unrepeatable := map[string][]*DeployedObject{}
 	for _, cluster := range cr.DesiredState.ClustersOf(spec) {
 		for _, gap := range record.Gaps(cluster, nil) {
-			deploys[gap.Key] = deploys[gap.Key] || gap.Kind == delivery.Missed
 			if gap.Kind == delivery.MissedDelete {
 				unrepeatable[cluster.Name] = append(unrepeatable[cluster.Name], NewDeletedObject(gap.Key))
 			}
@@ -118,7 +112,7 @@ func (cr *Comparer) findMissed(ctx context.Context, spec *groupspec.Spec) (unrep
 			}
 		}
 	}
-	return unrepeatable, deploys, nil
+	return unrepeatable, nil
 }
 
 // CheckEach runs the checks of Drift, and calls visit for each result in the order of the member's objects. The calls

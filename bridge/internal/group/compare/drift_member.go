@@ -30,8 +30,6 @@ type Difference struct {
 	// Manifest replaces the step's manifest if the object must keep other replicas. It is nil otherwise.
 	Manifest kube.Object
 
-	// HasAdditions is true if someone has added a field to the object since the deploy, which is not drift.
-	HasAdditions bool
 	// HasNoReadyPod is true if the object is a workload that should have pods, and none is ready.
 	HasNoReadyPod bool
 
@@ -104,7 +102,6 @@ func (c *memberComparison) checkFields(d *Difference, live kube.Object) diff.Res
 	if !a.OK() {
 		return c.recordFailure(a, false)
 	}
-	d.HasAdditions = origins.HasAdditions(manifest, d.Object.DeployedAt)
 	if !diff.MayHaveDrifted(manifest, live) && !origins.MayHaveDroppedFields(manifest) {
 		return diff.Result{Action: diff.Unchanged}
 	}

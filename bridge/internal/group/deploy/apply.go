@@ -180,7 +180,7 @@ func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply
 		}
 		reads[step.Ref.Key()] = capture.ObjectRead{Object: live, Content: res.Output}
 		current := res.Decoder.Fingerprint(live)
-		unchanged := step.IsRoutine() || t.FingerprintBefore.HasSameVersion(current) ||
+		unchanged := step.IsRoutine() || t.IsAsBefore(step, live, current) ||
 			t.ExpectedFingerprint != nil && t.ExpectedFingerprint.HasSameVersion(current)
 		if t.ExpectedFingerprint == nil && step.Manifest != nil && live != nil {
 			// The dry run returned no expected object, so compare with the manifest. Another rollout may have applied
@@ -196,6 +196,9 @@ func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply
 			return rollout.Result{Code: rollout.Conflict,
 				Problem: rollout.Problemf(reasoncode.ConcurrentChange, "%s was changed after the rollout started", step.Ref)}
 		case !a.Resumed:
+			if current != *t.FingerprintBefore {
+				t.WrittenBefore = diff.WrittenHash(step, live)
+			}
 			t.FingerprintBefore = &current
 			detail.Objects[step.Ref.Key()] = t
 		}
@@ -267,6 +270,7 @@ func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail 
 	if t.Ref, t.FingerprintAfter = step.Ref, new(result.Decoder.Fingerprint(live)); live != nil {
 		t.Ref, t.Application = live.Ref(), live.Application()
 	}
+	t.WrittenAfter = diff.WrittenHash(step, live)
 	t.GenerationAfter, t.UnobservedVersion = live.Generation(), live.UnobservedVersion()
 	if t.Ref.HasKind("job") && !live.IsTerminating() {
 		t.JobVersion = live.ResourceVersion()

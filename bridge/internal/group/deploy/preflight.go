@@ -226,7 +226,8 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	if pf.HasVersionCollision(step, live) {
 		return pf.tracker.stepFailure(account, step, versionCollisionProblem(step)), false
 	}
-	t := history.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live))}
+	t := history.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live)),
+		WrittenBefore: diff.WrittenHash(step, live)}
 	if live != nil {
 		t.Ref, t.Application = live.Ref(), live.Application()
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -50,6 +51,7 @@ func inheritChange(ctx context.Context, states *journal.PreviousStates, account 
 	if detail.AppliedByEarlierAttempt {
 		detail.EarlierAttemptID = attempt.RolloutID
 		own.FingerprintBefore, own.FingerprintAfter = t.FingerprintBefore, &current
+		own.WrittenAfter = diff.WrittenHash(step, live)
 		own.GenerationAfter = live.Generation()
 	}
 	detail.Objects[step.Ref.Key()] = own

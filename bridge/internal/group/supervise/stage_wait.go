@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -244,7 +245,7 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 			continue
 		}
 		switch live, err := kube.Decode(r.Output); {
-		case err != nil || !t.FingerprintAfter.Matches(live.ContentFingerprint()): // It has someone else's change.
+		case err != nil || !hasRolloutsChange(t, live): // It has someone else's change.
 		case r.State == health.Failed:
 			failures[r.Account] = w.describeFailure(r.ReasonCode(), "failed after the last wave", r, live)
 		case hasRestarted && !w.WasOnlyResized(r.Account, t, live):
@@ -260,6 +261,13 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 		maps.Copy(failures, restarted)
 	}
 	return failures, isPending
+}
+
+// hasRolloutsChange reports whether a live object still has the rollout's change. The plan is no longer available, so
+// the object's last applied manifest shows which fields a deploy has written.
+func hasRolloutsChange(t history.TrackedObject, live kube.Object) bool {
+	current := live.ContentFingerprint()
+	return t.FingerprintAfter.Matches(current) || t.StillHasChange(plan.Step{Manifest: live.LastApplied()}, live, current)
 }
 
 // describeFailure returns a member's problem with the cause from its reading. The rollout's manifests are no longer

@@ -155,10 +155,8 @@ func (c *copyCheck) readRecipients(ctx context.Context) (map[*compare.DeployedOb
 		return findUncheckable(o).ReasonCode != ""
 	})
 
-	isAtMostRestarted := func(_ string, d compare.Difference) bool {
-		return hasOnlyWrites(d, func(w diff.Write) bool { return w.IsRestart })
-	}
-	e.survey = &recipientSurvey{planner: c.planner, needsReadyPod: true, runs: isAtMostRestarted}
+	isUnchanged := func(_ string, d compare.Difference) bool { return d.Action == diff.Unchanged }
+	e.survey = &recipientSurvey{planner: c.planner, needsReadyPod: true, runs: isUnchanged}
 	err := e.survey.read(ctx, objects)
 	if err != nil {
 		return nil, err

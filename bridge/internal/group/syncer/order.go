@@ -77,7 +77,7 @@ func (it *item) findNewerChange() (_ reasoncode.Code, reason string) {
 
 	// No recorded change is newer, so look at the managed fields.
 	for _, w := range it.Writes {
-		if w.IsRestart || it.isRecorded(w) {
+		if it.isRecorded(w) {
 			continue
 		}
 		if it.countsAsNewer(w, last) {
@@ -161,7 +161,7 @@ func (it *item) findManualChange(gap delivery.Gap) (_ reasoncode.Code, reason st
 	}
 
 	for _, w := range it.Writes {
-		if w.IsRestart || it.isRecorded(w) {
+		if it.isRecorded(w) {
 			continue
 		}
 		// A manual "kubectl apply" has the field manager of a deploy, so only its time or the last rollout's result
@@ -210,6 +210,8 @@ func (it *item) isRecorded(w diff.Write) bool {
 	switch {
 	case w.IsReplicas:
 		return it.LiveRef.IsController() && result.Replicas == it.Fingerprint.Replicas
+	case it.LiveRef.IsController() && w.IsOutsideVersion:
+		return result.UID == it.Fingerprint.UID && result.ContentHash == it.Fingerprint.ContentHash
 	case it.LiveRef.IsController() && !w.IsMetadata:
 		return result.Matches(it.Fingerprint)
 	default:

@@ -92,12 +92,8 @@ func (s *recipientSurvey) findDisagreement(o *compare.DeployedObject, used ...*c
 	return rollout.Problem{}
 }
 
-// hasOnlyWrites reports whether a live object has its manifest and nothing more, apart from the writes that isHarmless
-// accepts.
+// hasOnlyWrites reports whether a live object has its manifest, apart from the writes that isHarmless accepts.
 func hasOnlyWrites(d compare.Difference, isHarmless func(diff.Write) bool) bool {
-	if d.HasAdditions {
-		return false
-	}
 	if d.Action == diff.Unchanged {
 		return true
 	}

@@ -72,5 +72,5 @@ func (p *planner) surveyMissed(ctx context.Context, missed []*item, items [][]*i
 func keepsRelease(d compare.Difference, w diff.Write) bool {
 	isScaleAboveZero := w.IsReplicas && d.Fingerprint.Replicas > 0
 	isEarlierValue := d.MayHaveDeployedValues && !w.IsEdit // The group's values have changed since the deploy.
-	return w.IsRestart || isScaleAboveZero || isEarlierValue
+	return isScaleAboveZero || isEarlierValue
 }

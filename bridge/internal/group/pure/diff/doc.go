@@ -10,7 +10,7 @@
 //
 // Diffs, drift checks, syncs and rollbacks share this one comparison. Edits defines the drift that conflicts with a
 // rollback, and revert.go undoes a change. All match the items of lists by the same keys (list_key.go).
-// origin.go finds who wrote a field, and when.
+// origin.go finds who wrote a field, and when. written.go selects the fields that a running rollout protects.
 //
 // Invariants:
 //   - A Change never holds a value of a Secret or of an object that embeds a Secret, and nothing that is derived from

@@ -3,7 +3,6 @@ package diff
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 )
@@ -50,21 +49,9 @@ func Edits(manifest, before, after, live kube.Object) Comparison {
 	return c
 }
 
-// isRoutine reports whether a restart, a reloader, an autoscaler or a controller is expected to overwrite a field.
+// isRoutine reports whether an autoscaler or a controller is expected to overwrite a field.
 func isRoutine(p path) bool {
-	return p.is("spec", "replicas") || p.is("metadata", "finalizers") || p.fieldFromEnd(0) == "caBundle" ||
-		p.hasField("template") && slices.ContainsFunc(p, func(s segment) bool { return kube.IsRestartTrigger(s.name) })
-}
-
-// IsOnlyFilledIn reports whether a ConfigMap or a Secret has all data of its manifest, and controllers own the rest.
-func IsOnlyFilledIn(manifest, live kube.Object) bool {
-	owners := parseManagedFields(live)
-	return manifest.Ref().HasKind("configMap", "secret") &&
-		!slices.ContainsFunc(Compare(withEncodedStringData(manifest), live).fields, func(f field) bool {
-			manager := owners.ownerOf(f.path).manager
-			return (f.path.hasPrefix("data") || f.path.hasPrefix("binaryData")) &&
-				(f.before != nil || manager == "" || strings.HasPrefix(manager, "kubectl"))
-		})
+	return p.is("spec", "replicas") || p.is("metadata", "finalizers") || p.fieldFromEnd(0) == "caBundle"
 }
 
 // MayHaveCreationChanges reports whether a webhook that runs only on creation may have caused a difference. The dry run

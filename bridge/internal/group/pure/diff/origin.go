@@ -3,7 +3,6 @@ package diff
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
@@ -86,37 +85,14 @@ func (o Origins) droppedFields(manifest, expected kube.Object) []field {
 	})
 }
 
-// HasAdditions reports whether a field that a manifest does not set was written after a time, by kubectl or a patch.
-// In the spec of a workload, any writer counts. Controllers fill in other objects.
-func (o Origins) HasAdditions(manifest kube.Object, after time.Time) bool {
-	var later managedFields
-	for _, entry := range o.all {
-		isSame := func(other kube.Object) bool { return ownerOfEntry(other) == ownerOfEntry(entry) }
-		if entry.StringField("subresource") == "" && !slices.ContainsFunc(o.deploys, isSame) &&
-			!(managedFields{entry}).lastWriteTime().Before(after.Truncate(time.Second)) {
-			later = append(later, entry)
-		}
-	}
-	if len(later) == 0 {
-		return false
-	}
-	fields := Compare(withEncodedStringData(manifest), o.live.WithoutRestartTriggers()).fields
-	return slices.ContainsFunc(fields, func(f field) bool {
-		return f.before == nil && !isRoutine(f.path) &&
-			slices.ContainsFunc(later.entriesFor(f.path), func(entry kube.Object) bool {
-				return strings.HasPrefix(entry.StringField("manager"), "kubectl") ||
-					f.path.hasPrefix("spec") && o.live.Ref().IsController()
-			})
-	})
-}
-
 // Write describes how a field that has drifted got its live value. It has no values.
 type Write struct {
 	// Field names the field and its manager, such as "image by kubectl-set".
 	Field                  string
 	IsReplicas, IsMetadata bool
-	// IsRestart is true for a field that a restart or a reloader overwrites.
-	IsRestart bool
+	// IsOutsideVersion is true for a field that the object's fingerprint takes for an addition, because the object's
+	// last applied manifest does not set the field.
+	IsOutsideVersion bool
 	// IsEdit is true if the write was certainly no deploy.
 	IsEdit bool
 	// MayBeRemoval is true if the field is absent, and the object does not show whether its last deploy set the field.
@@ -132,7 +108,7 @@ func (o Origins) Writes(drift Comparison) []Write {
 	for i, change := range drift.Changes(Public) {
 		f := drift.fields[i]
 		w := Write{Field: change.withManager(change.Field), IsReplicas: f.path.is("spec", "replicas"),
-			IsMetadata: f.path.hasPrefix("metadata"), IsRestart: f.path.hasField("template") && isRoutine(f.path)}
+			IsMetadata: f.path.hasPrefix("metadata"), IsOutsideVersion: f.after != nil && isAddition(f.path, o.applied)}
 		switch owners := o.all.entriesFor(f.path); {
 		case f.changeType() == FieldRemoved && f.path.valueIn(o.applied) != nil:
 			w.IsEdit = true

@@ -50,6 +50,10 @@ type TrackedObject struct {
 	FingerprintBefore   *kube.Fingerprint `json:"before,omitempty"`
 	ExpectedFingerprint *kube.Fingerprint `json:"expected,omitempty"`
 	FingerprintAfter    *kube.Fingerprint `json:"after,omitempty"`
+	// WrittenBefore and WrittenAfter are the results of diff.WrittenHash at the time of those fingerprints. Release
+	// 0.7.0 did not store them.
+	WrittenBefore string `json:"writtenBefore,omitempty"`
+	WrittenAfter  string `json:"writtenAfter,omitempty"`
 	// GenerationAfter is metadata.generation at the time of FingerprintAfter, or 0 if it is unknown.
 	GenerationAfter int64 `json:"generation,omitempty"`
 	// JobVersion is the resourceVersion of a Job after the change. With it, an agent finds the result of the Job even

@@ -10,6 +10,7 @@ import (
 // TemplateHistory has the releases of one workload's pod template in a group. It defines "previous" for an undo.
 //
 //   - A release is a deploy, or a patch of the pod template. A restart, a scale and a sync are not releases.
+//   - An annotation or a variable that someone else adds to the pod template is no release, whoever adds it.
 //   - What all members run without a recorded rollout, such as a hotfix or an expired deploy, is an outside release.
 //   - A release stands if it has succeeded. It is withdrawn if it has failed, was rolled back, or was undone.
 //   - An undo goes one step back from the latest release. An earlier undo has already taken that step, so repeating an
@@ -107,7 +108,7 @@ func (h *TemplateHistory) add(e *Event, changes []Change) {
 
 // changesVersion reports whether a written change may have replaced the pod template, other than by a restart.
 func (c Change) changesVersion() bool {
-	return c.Action != Restart && !isSameTemplate(c.FingerprintBefore, c.FingerprintAfter)
+	return c.Action != Restart && !hasEqualTemplate(c.FingerprintBefore, c.FingerprintAfter)
 }
 
 // IsRelease reports whether a change has, or would have, replaced the pod template, other than by a restart.
@@ -115,7 +116,7 @@ func (c Change) IsRelease() bool {
 	if !c.IsWritten && c.result() == nil {
 		return false // Only the write of a patch shows its result.
 	}
-	return c.Action != Restart && !isSameTemplate(c.FingerprintBefore, c.result())
+	return c.Action != Restart && !hasEqualTemplate(c.FingerprintBefore, c.result())
 }
 
 // result returns the fingerprint after the change, or the prediction of its dry run, or nil.
@@ -233,6 +234,7 @@ func (h *TemplateHistory) addSync(changes []Change) {
 		if !c.IsInEffect() {
 			continue
 		}
+		delete(h.lastReceived, c.Member.Name) // The sync's result says nothing about the release that it has replaced.
 		r := cmp.Or(h.findRelease(c.Member.Name, c.result()), h.latest())
 		r.add(c.Member.Name, c.result())
 		h.lastReceived[c.Member.Name] = r
@@ -262,7 +264,7 @@ func (h *TemplateHistory) findBases(e *Event, written []Change) map[string]templ
 
 func (h *TemplateHistory) addSuccess(e *Event, written []Change) {
 	bases := h.findBases(e, written)
-	if !h.latest().isRepeatedBy(written) {
+	if !h.latest().isRepeatedBy(written, h.latest().mayBeResultOf) {
 		h.standing = append(h.standing, newTemplateRelease(e.Description))
 	}
 	h.latest().addBases(bases)
@@ -320,7 +322,11 @@ func (h *TemplateHistory) addUndo(e *Event, written []Change) {
 		return
 	}
 
-	if target := h.lastIndex(func(r *templateRelease) bool { return r.isRepeatedBy(applied) }); target >= 0 {
+	target := h.lastIndex(func(r *templateRelease) bool { return r.isRepeatedBy(applied, r.isResultOf) })
+	if target < 0 {
+		target = h.lastIndex(func(r *templateRelease) bool { return r.isRepeatedBy(applied, r.mayBeResultOf) })
+	}
+	if target >= 0 {
 		h.withdrawFrom(target + 1)
 	} else { // An unknown target precedes the newest outside release.
 		h.withdrawFrom(max(1, h.lastIndex(func(r *templateRelease) bool { return r.isOutside })))
@@ -372,5 +378,18 @@ func (h *TemplateHistory) find(matches func(*templateRelease) bool) *templateRel
 }
 
 func (h *TemplateHistory) findRelease(member string, f *kube.Fingerprint) *templateRelease {
-	return h.find(func(r *templateRelease) bool { return r.includes(member, f) })
+	return h.find(h.isRunBy(member, f))
+}
+
+// isRunBy returns a function that reports whether a member's workload runs a release. Additions that no release has are
+// someone else's, so they leave the member with the release that it last received.
+func (h *TemplateHistory) isRunBy(member string, f *kube.Fingerprint) func(*templateRelease) bool {
+	isExact := func(r *templateRelease) bool { return r.includesExactly(member, f) }
+	if h.find(isExact) != nil {
+		return isExact
+	}
+	if received := h.lastReceived[member].findTemplate(member, f, isSameTemplate); received != nil {
+		return func(r *templateRelease) bool { return r.includesExactly(member, received) }
+	}
+	return func(r *templateRelease) bool { return r.includes(member, f) }
 }

@@ -50,12 +50,21 @@ func newOutsideRelease(name string) *templateRelease {
 	return r
 }
 
-// isSameTemplate reports whether two workloads have the same pod template, apart from restarts.
+// hasEqualTemplate reports whether two workloads have exactly the same pod template.
+func hasEqualTemplate(a, b *kube.Fingerprint) bool {
+	if a == nil || b == nil || !a.Exists || !b.Exists {
+		return false
+	}
+	return a.PodTemplateHash == b.PodTemplateHash
+}
+
+// isSameTemplate reports whether two workloads have the same pod template, apart from additions such as a restart's. A
+// patch can also write an addition, so two releases can be the same in this sense.
 func isSameTemplate(a, b *kube.Fingerprint) bool {
 	if a == nil || b == nil || !a.Exists || !b.Exists {
 		return false
 	}
-	return a.PodTemplateHash == b.PodTemplateHash || a.HasSameVersion(*b)
+	return hasEqualTemplate(a, b) || a.HasSameVersion(*b)
 }
 
 // versionOf returns a hash that is equal for workloads with the same spec, apart from restarts and replicas.
@@ -74,14 +83,41 @@ func (r *templateRelease) templatesIn(member string) []kube.Fingerprint {
 	return r.common
 }
 
-// includes reports whether a member's workload has the release's template. r and f may be nil.
+// includes reports whether a member's workload has the release's template, apart from additions. r and f may be nil.
 func (r *templateRelease) includes(member string, f *kube.Fingerprint) bool {
+	return r.findTemplate(member, f, isSameTemplate) != nil
+}
+
+// includesExactly is like includes, but also compares the additions.
+func (r *templateRelease) includesExactly(member string, f *kube.Fingerprint) bool {
+	return r.findTemplate(member, f, hasEqualTemplate) != nil
+}
+
+// findTemplate returns the release's first template in a member that matches f, or nil. r and f may be nil.
+func (r *templateRelease) findTemplate(member string, f *kube.Fingerprint,
+	matches func(a, b *kube.Fingerprint) bool) *kube.Fingerprint {
 	if r == nil {
-		return false
+		return nil
 	}
-	return slices.ContainsFunc(r.templatesIn(member), func(own kube.Fingerprint) bool {
-		return isSameTemplate(&own, f)
-	})
+	for _, own := range r.templatesIn(member) {
+		if matches(&own, f) {
+			return &own
+		}
+	}
+	return nil
+}
+
+// isResultOf reports whether a change left exactly a template of the release.
+func (r *templateRelease) isResultOf(c Change) bool {
+	return r.includesExactly(c.Member.Name, c.FingerprintAfter)
+}
+
+// mayBeResultOf is like isResultOf, but ignores the additions that the change itself has not written.
+func (r *templateRelease) mayBeResultOf(c Change) bool {
+	if c.changesVersion() && r.includes(c.Member.Name, c.FingerprintBefore) {
+		return r.isResultOf(c)
+	}
+	return r.includes(c.Member.Name, c.FingerprintAfter)
 }
 
 // hasRevision reports whether a revision in a member has the release's template.
@@ -92,14 +128,14 @@ func (r *templateRelease) hasRevision(member string, revision kube.Revision) boo
 }
 
 // isRepeatedBy reports whether changes gave some member the release's template, and gave no member another one.
-func (r *templateRelease) isRepeatedBy(changes []Change) bool {
+func (r *templateRelease) isRepeatedBy(changes []Change, isResult func(Change) bool) bool {
 	isRepeated := false
 	for _, c := range changes {
 		isComparable := c.FingerprintAfter != nil && len(r.templatesIn(c.Member.Name)) > 0
 		if !isComparable {
 			continue
 		}
-		if !r.includes(c.Member.Name, c.FingerprintAfter) {
+		if !isResult(c) {
 			return false
 		}
 		isRepeated = true

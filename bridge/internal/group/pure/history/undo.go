@@ -156,15 +156,16 @@ func (h *TemplateHistory) planRelease(index int, members map[string]LiveWorkload
 	for name, live := range members {
 		received := h.lastReceived[name]
 		hasReceivedWithdrawn := slices.Contains(withdrawn, received)
-		running := h.findRelease(name, &live.Fingerprint)
+		runs := h.isRunBy(name, &live.Fingerprint)
+		running := h.find(runs)
 		switch {
 		case live.ReadProblem.ReasonCode != "":
 			if hasReceivedWithdrawn || received == nil {
 				plan.Steps[name] = UndoStep{Problem: live.ReadProblem}
 			}
-		case target.includes(name, &live.Fingerprint):
+		case runs(target):
 			h.verifyAgain(plan, name, live)
-		case slices.Contains(withdrawn, running), hasReceivedWithdrawn && received.includes(name, &live.Fingerprint):
+		case slices.Contains(withdrawn, running), hasReceivedWithdrawn && runs(received):
 			plan.Steps[name] = returnTo(target, name, live)
 		case running == nil && hasReceivedWithdrawn:
 			plan.Steps[name] = refuse(reasoncode.ConcurrentChange,

@@ -129,7 +129,7 @@ func (h *TemplateHistory) planRevisions(u UndoRequest, label string, selected ma
 			plan.Steps[name] = UndoStep{Revision: revision.Number}
 		case target == nil:
 			plan.Steps[name] = missingRevision(label)
-		case target.includes(name, &live.Fingerprint):
+		case h.isRunBy(name, &live.Fingerprint)(target):
 			h.verifyAgain(plan, name, live)
 		default:
 			plan.Steps[name] = returnTo(target, name, live)

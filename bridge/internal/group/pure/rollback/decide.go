@@ -329,6 +329,9 @@ func (c Change) decideUpdated(live kube.Object) Decision {
 	}
 	before, after, current := restorableFields(c.before), restorableFields(c.after), restorableFields(live)
 	target, conflicts := diff.Revert(c.manifest(), before, after, live)
+	if c.Intent.Patch == "" { // A restart, an undo and a replace also overwrite the additions of others.
+		conflicts = conflicts.WithoutAdditions(c.manifest(), c.before.LastApplied(), c.after.LastApplied())
+	}
 	target = restorableFields(target)
 	d := Decision{Action: Update, State: Restored, Target: target}
 	wanted, had := replicasOf(before), replicasOf(current)

@@ -86,7 +86,8 @@ func hasSameLastApplied(a, b kube.Object) bool {
 
 // hasSameContent reports whether a live object is a copy of a stored object that nobody has edited or applied since.
 func hasSameContent(stored, live kube.Object) bool {
-	return hasSameLastApplied(stored, live) && diff.Edits(stored, nil, stored, live).IsEmpty()
+	return hasSameLastApplied(stored, live) &&
+		diff.Edits(stored, nil, stored, live).WithoutAdditions(stored.LastApplied()).IsEmpty()
 }
 
 // manifest returns the rollout's manifest, or nil if there is none in the API version of the stored objects.

@@ -57,8 +57,11 @@ func (c Change) inferApplied(live kube.Object) (kube.Object, bool) {
 	}
 	// The dry run's hash is exact for a controller, whose manifest may spell quantities differently than the cluster.
 	exact := c.Ref.IsController() && c.Intent.ExpectedHash != ""
-	if exact && !live.Fingerprint().HasSameVersion(kube.Fingerprint{ContentHash: c.Intent.ExpectedHash}) {
-		return nil, false
+	if exact && live.ContentFingerprint().ContentHash != c.Intent.ExpectedHash {
+		live = live.WithoutAdditions(manifest)
+		if live.ContentFingerprint().ContentHash != c.Intent.ExpectedHash {
+			return nil, false
+		}
 	}
 	if !exact && !diff.CompareWithManifest(live, manifest.ComparableContent()).IsEmpty() {
 		return nil, false
