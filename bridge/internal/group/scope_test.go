@@ -315,7 +315,8 @@ func TestRollout_RejectsUnknownDefaultNamespaceThatMatters(t *testing.T) {
 			}
 			w.accounts[1].Declaration.DefaultNamespace = ""
 
-			s := deployStage(applyCommand(strings.Replace(workload("ReplicaSet", "web", "1"), `,"namespace":"n"`, "", 1)))
+			manifest := strings.Replace(workload("ReplicaSet", "web", "1"), `,"namespace":"n"`, "", 1)
+			s := deployStage(applyCommand(manifest))
 			s.rolloutStrategy = c.strategy
 			s.checksDefaultNamespace = true
 			expectText(t, w.rollOut(t, s), c.want)

@@ -194,6 +194,7 @@ func TestRollout_ChecksCustomResourceWithoutRule(t *testing.T) {
 		starting = `{"conditions":[{"type":"Ready","status":"False"}]}`
 		ready    = `{"conditions":[{"type":"Ready","status":"True"}]}`
 	)
+	key := fromJSON(topic).Ref().Key()
 	for name, c := range map[string]struct {
 		// statuses are what the controller of the canary reports, one every ten seconds.
 		statuses      []string
@@ -207,11 +208,11 @@ func TestRollout_ChecksCustomResourceWithoutRule(t *testing.T) {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
 			for i, status := range c.statuses {
 				time.AfterFunc(time.Duration(i+1)*10*time.Second, func() {
-					w.edit("shop-00", func(c *fakeCluster) { c.statuses[fromJSON(topic).Ref().Key()] = fromJSON(status) })
+					w.edit("shop-00", func(c *fakeCluster) { c.statuses[key] = fromJSON(status) })
 				})
 			}
 			expectText(t, w.rollOut(t, deployStage(applyCommand(topic))), c.want)
-			w.expect(t, fromJSON(topic).Ref().Key(), c.created, func(o kube.Object) any { return o.Ref().Name })
+			w.expect(t, key, c.created, func(o kube.Object) any { return o.Ref().Name })
 		})
 	}
 }

@@ -17,6 +17,7 @@ func TestForRollouts_WaitsWithoutOptIn(t *testing.T) {
 		claim      = `"apiVersion":"v1","kind":"PersistentVolumeClaim"`
 
 		degraded = `"observedGeneration":2,"phase":"Degraded"`
+		ready    = `"conditions":[{"type":"Ready","status":"True"}]`
 		stalled  = `"conditions":[{"type":"Stalled","status":"True"}]`
 	)
 	policies := PolicyFunc(func(string) Policy {
@@ -28,23 +29,23 @@ func TestForRollouts_WaitsWithoutOptIn(t *testing.T) {
 		kind, status string
 		want         health.State
 	}{
-		"built-in rule":                         {rollout, degraded, health.Failed},
-		"built-in rule, no status":              {rollout, "", health.Progressing},
-		"expression":                            {database, `"isUp":false`, health.Progressing},
-		"expression is true":                    {database, `"isUp":true`, health.Healthy},
-		"no status":                             {other, "", health.Healthy},
-		"unconventional status":                 {other, `"partitions":3`, health.Healthy},
-		"old generation":                        {other, `"observedGeneration":1`, health.Progressing},
-		"stalled":                               {other, `"observedGeneration":2,` + stalled, health.Failed},
-		"stalled for unknown generation":        {other, stalled, health.Progressing},
-		"reconciling":                           {other, `"conditions":[{"type":"Reconciling","status":"True"}]`, health.Progressing},
-		"not ready":                             {other, `"conditions":[{"type":"Ready","status":"False"}]`, health.Progressing},
-		"ready":                                 {other, `"phase":"Pending","conditions":[{"type":"Ready","status":"True"}]`, health.Healthy},
-		"degraded":                              {other, degraded, health.Failed},
-		"pending":                               {other, `"phase":"Pending"`, health.Progressing},
-		"scaling":                               {autoscaler, `"currentReplicas":1,"desiredReplicas":2`, health.Progressing},
-		"scaled":                                {autoscaler, `"currentReplicas":2,"desiredReplicas":2`, health.Healthy},
-		"kind that Clouddriver never waits for": {claim, `"phase":"Pending"`, health.Healthy},
+		"built-in rule":   {rollout, degraded, health.Failed},
+		"rule, no status": {rollout, "", health.Progressing},
+		"expression":      {database, `"isUp":false`, health.Progressing},
+		"true expression": {database, `"isUp":true`, health.Healthy},
+		"no status":       {other, "", health.Healthy},
+		"other status":    {other, `"partitions":3`, health.Healthy},
+		"old generation":  {other, `"observedGeneration":1`, health.Progressing},
+		"stalled":         {other, `"observedGeneration":2,` + stalled, health.Failed},
+		"stalled earlier": {other, stalled, health.Progressing},
+		"reconciling":     {other, `"conditions":[{"type":"Reconciling","status":"True"}]`, health.Progressing},
+		"not ready":       {other, `"conditions":[{"type":"Ready","status":"False"}]`, health.Progressing},
+		"ready":           {other, `"phase":"Pending",` + ready, health.Healthy},
+		"degraded":        {other, degraded, health.Failed},
+		"pending":         {other, `"phase":"Pending"`, health.Progressing},
+		"scaling":         {autoscaler, `"currentReplicas":1,"desiredReplicas":2`, health.Progressing},
+		"scaled":          {autoscaler, `"currentReplicas":2,"desiredReplicas":2`, health.Healthy},
+		"native kind":     {claim, `"phase":"Pending"`, health.Healthy},
 	} {
 		object, err := kube.Decode([]byte(`{` + c.kind + `,"metadata":{"generation":2},"status":{` + c.status + `}}`))
 		must.NoError(t, err)

@@ -267,7 +267,8 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 // the object's last applied manifest shows which fields a deploy has written.
 func hasRolloutsChange(t history.TrackedObject, live kube.Object) bool {
 	current := live.ContentFingerprint()
-	return t.FingerprintAfter.Matches(current) || t.StillHasChange(plan.Step{Manifest: live.LastApplied()}, live, current)
+	return t.FingerprintAfter.Matches(current) ||
+		t.StillHasChange(plan.Step{Manifest: live.LastApplied()}, live, current)
 }
 
 // describeFailure returns a member's problem with the cause from its reading. The rollout's manifests are no longer

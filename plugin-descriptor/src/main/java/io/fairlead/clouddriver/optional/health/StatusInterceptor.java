@@ -71,7 +71,8 @@ public final class StatusInterceptor {
     }
     ReflectionUtils.makeAccessible(field);
     Object queue = ReflectionUtils.getField(field, controller);
-    Proxies.Handler handler = HookGuard.protect(createFallback(field.getType(), queue, "execute"), (method, arguments) -> {
+    Object fallback = createFallback(field.getType(), queue, "execute");
+    Proxies.Handler handler = HookGuard.protect(fallback, (method, arguments) -> {
       if (arguments == null || arguments.length < 2 || !(arguments[1] instanceof Callable)
           || !isChecked(arguments[0])) {
         return method.invoke(queue, arguments);
