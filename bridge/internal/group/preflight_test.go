@@ -111,6 +111,22 @@ func TestPreflightAndDiff_RejectMalformedManifestInNewNamespace(t *testing.T) {
 	})
 }
 
+func TestPreflight_AcceptsDeleteOfSeveralObjectsWithoutDryRunSupport(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		unsupported := serverError("BadRequest", `admission webhook "audit" does not support dry run`)
+		unsupported.Failures = append(unsupported.Failures, unsupported.Failures[0])
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetRehearsal() != nil {
+				return unsupported, "", nil
+			}
+			return nil, "", nil
+		}
+		s := newStage("Delete", inNamespace("delete configMap -l app=a"))
+		w.mustRollOut(t, s)
+		expectText(t, s.log(), "was inconclusive in shop-00, shop-01 and shop-02")
+	})
+}
+
 func TestPreflight_LeavesInconclusiveStepToCanary(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {

@@ -8,8 +8,8 @@
 // In addition to the invariants of package rollout, these hold:
 //   - Except in an undo, a wave with a selector is left out only if its members have nothing to change or no wave
 //     follows.
-//   - A rollout changes no member and stops no other rollout until it has passed the checks of admission.go and the
-//     dry run.
+//   - A rollout changes no member and stops no other rollout until it has passed the checks of admission.go, and no dry
+//     run has rejected it. A rejection that an earlier step may resolve is inconclusive, and left to the waves.
 //   - A relative target (dynamic_target.go, undo.go) is resolved before the first change, and stored in the journal.
 //   - Of two rollouts that change the same object in the same member, the older one ends before the newer one starts.
 //   - Each step changes a member at most once. The ID of a step follows from the rollout and the member, so the agent's

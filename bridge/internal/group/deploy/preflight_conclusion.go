@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -85,7 +86,7 @@ func (s *inconclusiveSteps) add(member string, ref kube.Ref) {
 		s.objects = map[string]bool{}
 	}
 	s.members[member] = true
-	s.objects[ref.String()] = true
+	s.objects[strings.TrimSpace(ref.String())] = true // A delete by selector has no name.
 }
 
 // warnings omits the messages of the clusters, because the task log is visible to users who cannot read the members.

@@ -63,9 +63,9 @@ func (c Client) validateInDefaultNamespace(ctx context.Context, member string, s
 	return Inconclusive(member)
 }
 
-// isRejection reports whether an operation has reached the cluster, and failed there for one reason.
+// isRejection reports whether an operation has reached the cluster, and failed there.
 func (a *Result) isRejection() bool {
-	return a.Err == nil && a.Outcome.GetState() == linkv1.Outcome_STATE_DONE && len(a.Outcome.GetFailures()) == 1 &&
+	return a.Err == nil && a.Outcome.GetState() == linkv1.Outcome_STATE_DONE && len(a.Outcome.GetFailures()) > 0 &&
 		!a.IsTemporary()
 }
 
@@ -74,7 +74,7 @@ func (a *Result) mayBeResolved(step plan.Step, earlier []plan.Change) bool {
 	return slices.ContainsFunc(earlier, func(change plan.Change) bool { return change.MayResolve(rejection, step) })
 }
 
-// classifyRejection returns what the API server has examined. The result must have one failure.
+// classifyRejection returns what the API server has examined. The result must have a failure.
 func (a *Result) classifyRejection(step plan.Step) plan.Rejection {
 	message := a.Outcome.GetFailures()[0].GetMessage()
 	switch {
