@@ -72,7 +72,7 @@ func (c container) waitingFinding(waiting *corev1.ContainerStateWaiting) *findin
 		if waiting.Reason == "CrashLoopBackOff" { // The node has already removed the container that exited.
 			return &finding{causeType: linkv1.Cause_TYPE_CRASH_LOOP, message: "crash loop", isExit: true,
 				since:     latest(c.backOffEvents().newest().firstSeenAt, c.unreadySince()),
-				transient: len(c.backOffEvents()) == 0}
+				transient: len(c.backOffEvents()) == 0, waiting: c.runsBeforeStart()}
 		}
 	case "CreateContainerConfigError", "CreateContainerError", "PreCreateHookError":
 	default:
@@ -116,6 +116,9 @@ func (c container) unreadySince() time.Time {
 		podCondition(c.pod, corev1.PodReady).LastTransitionTime.Time)
 }
 
+// runsBeforeStart reports whether the container is an init container that must complete before the pod starts.
+func (c container) runsBeforeStart() bool { return c.isInit && !c.isSidecar() }
+
 func (c container) isSidecar() bool {
 	return c.isInit && ptr.Deref(c.spec.RestartPolicy, "") == corev1.ContainerRestartPolicyAlways
 }
@@ -123,6 +126,8 @@ func (c container) isSidecar() bool {
 var (
 	missingObjectPattern = regexp.MustCompile(`\b(configmap|secret)s? "([a-z0-9.-]+)" not found`)
 	missingKeyPattern    = regexp.MustCompile(`^couldn't find key (\S+) in (ConfigMap|Secret) [^/\s]+/(\S+)$`)
+	missingSecretPattern = regexp.MustCompile(
+		`\bsecrets? "[a-z0-9.-]+" not found|^couldn't find key \S+ in Secret |references non-existent secret key`)
 )
 
 // describeMissingConfig rewrites the kubelet's error for a missing ConfigMap, Secret or environment variable key. It
@@ -141,9 +146,6 @@ func describeMissingConfig(text string) string {
 	}
 }
 
-// isMissingSecret reports whether the kubelet's error is a Secret that does not exist. A controller may still create
-// that Secret, for example when it has issued a certificate.
-func isMissingSecret(text string) bool {
-	m := missingObjectPattern.FindStringSubmatch(text)
-	return m != nil && m[1] == "secret"
-}
+// isMissingSecret reports whether the kubelet's error is a Secret, or a key of a Secret, that does not exist. A
+// controller may still create or fill that Secret, for example when it has issued a certificate.
+func isMissingSecret(text string) bool { return missingSecretPattern.MatchString(text) }

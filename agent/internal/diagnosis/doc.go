@@ -9,7 +9,7 @@
 //   - Missing information never makes a cause older or more certain. If in doubt, a cause is younger or transient,
 //     because a wrong early failure is worse than a late one.
 //   - A cause is definite only if a container has failed, or if the workload's spec is wrong. With any other cause,
-//     the workload is only waiting.
+//     the workload is only waiting. That includes an init container that exits in order to be retried.
 //   - A message is one bounded line without pod names, addresses or counts. Probe output, termination messages and
 //     errors of container runtimes and volume plugins can contain Secret values, so they appear only in log lines.
 //

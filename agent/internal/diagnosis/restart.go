@@ -44,7 +44,7 @@ func (c container) terminatedFinding(exit *corev1.ContainerStateTerminated) *fin
 	policy := cmp.Or(corev1.RestartPolicy(ptr.Deref(c.spec.RestartPolicy, "")), c.pod.Spec.RestartPolicy,
 		corev1.RestartPolicyAlways)
 	isFinal := policy == corev1.RestartPolicyNever || c.pod.Status.Phase == corev1.PodFailed
-	mayComplete := isFinal || policy == corev1.RestartPolicyOnFailure || c.isInit && !c.isSidecar()
+	mayComplete := isFinal || policy == corev1.RestartPolicyOnFailure || c.runsBeforeStart()
 	switch {
 	case exit.ExitCode == 0 && mayComplete:
 		return nil
@@ -127,8 +127,14 @@ func (c container) restartFinding(exit *corev1.ContainerStateTerminated) *findin
 	f := c.describeExit(exit, message)
 	f.since, f.transient = c.firstExitTime(exit), c.status.RestartCount == 0
 	f.lastFailedAt = exit.FinishedAt.Time
-	f.waiting = c.isPlannedExit(exit)
+	f.waiting = c.isPlannedExit(exit) || c.isInitRetry(f)
 	return f
+}
+
+// isInitRetry reports whether an init container has exited by itself. Exiting until a migration has ended or a database
+// is up is how such a container waits.
+func (c container) isInitRetry(f *finding) bool {
+	return c.runsBeforeStart() && f.causeType == linkv1.Cause_TYPE_CRASH_LOOP
 }
 
 // isPlannedExit reports whether a container has finished its work, like a worker with a maximum lifetime.

@@ -205,15 +205,23 @@ func TestCauses_DistinguishWaitingFromBroken(t *testing.T) {
 		"webhook is down":          {denied(`Internal error occurred: failed calling webhook "policy.example": EOF`), true},
 		"Secret in the env":        {config(`secret "tls" not found`), true},
 		"Secret in a volume":       {mount(`secret "tls" not found`), true},
+		"Secret's key in the env":  {config("couldn't find key token in Secret shop/tls"), true},
+		"Secret's key in a volume": {mount("references non-existent secret key: tls.crt"), true},
+		"init container retries":   {[]any{barePod(crashing, asInit)}, true},
 		"registry limits the rate": {pull("unexpected status code: 429 Too Many Requests"), true},
 		"registry is down":         {pull("dial tcp 10.0.0.1:443: i/o timeout"), true},
 
 		"crash loop":        {[]any{barePod(crashing)}, false},
 		"missing image":     {pull("registry.example/shop/web:429: not found"), false},
 		"missing ConfigMap": {mount(`configmap "settings" not found`), false},
-		"missing key":       {config("couldn't find key token in Secret shop/tls"), false},
-		"admission":         {denied(`pods "web-x7k2p" is forbidden: violates PodSecurity "baseline:latest"`), false},
-		"webhook denies":    {denied(`admission webhook "policy.example" denied the request: no`), false},
+		"missing key":       {config("couldn't find key token in ConfigMap shop/settings"), false},
+		"sidecar": {[]any{barePod(crashing, asInit, func(p *corev1.Pod) {
+			p.Spec.InitContainers[0].RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
+		})}, false},
+		"init container is out of memory": {
+			[]any{barePod(lastExit(2, "OOMKilled", 137, 560, 590), backOff("20s"), asInit)}, false},
+		"admission":      {denied(`pods "web-x7k2p" is forbidden: violates PodSecurity "baseline:latest"`), false},
+		"webhook denies": {denied(`admission webhook "policy.example" denied the request: no`), false},
 		"liveness probe": {[]any{barePod(withProbe(livenessProbe), lastExit(2, "Error", 143, 560, 590), backOff("20s")),
 			appEvent("Killing", "Container app failed liveness probe, will be restarted", 530, 590)}, false},
 	} {
