@@ -22,7 +22,7 @@ type OperationsConfig struct {
 	Grace time.Duration
 	// Gone (30 s) is how long a mutation waits for the agent process that started it to reconnect. After that, its
 	// outcome is reported as unknown. This timeout applies only if another process serves the account. Otherwise the
-	// mutation waits until its deadline.
+	// mutation waits until its deadline. A read without output always ends after this time, as if it had not started.
 	Gone time.Duration
 	// Each (1,024) limits the open operations of one account.
 	Each int
@@ -465,6 +465,10 @@ func (o *Operations) checkDeadlines(now time.Time, op *openOperation) {
 		o.isServed(op.Account):
 		o.finish(op, &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN,
 			Reason: "the agent process that started the operation disconnected, and another process now serves the account"}, false)
+	case started && !op.Mutation && op.receivedBytes == 0 && op.session == nil &&
+		!now.Before(op.interruptedAt.Add(o.cfg.Gone)):
+		// A read is safe to repeat, so its caller need not block until the deadline for an agent that may be dead.
+		o.finish(op, notStartedOutcome("no agent is currently serving the account"), true)
 	case started && expired && !op.canceled:
 		// The agent enforces the deadline too, and may still report the outcome.
 		o.Cancel(now, op.ID, "the deadline was exceeded")

@@ -171,3 +171,18 @@ func TestOperations_ReportsUnknownIfCancellationIsNotConfirmed(t *testing.T) {
 	o.Tick(startTime.Add(o.cfg.Grace))
 	expectEvents(t, o, "", linkv1.Outcome_STATE_UNKNOWN)
 }
+
+func TestOperations_EndsOnlyAReadWhoseAgentIsGone(t *testing.T) {
+	for isMutation, wantsEnd := range map[bool]bool{false: true, true: false} {
+		o := newStartedOperation(t, isMutation)
+		o.Lost(startTime, "s")
+		o.Tick(startTime.Add(o.cfg.Gone - time.Second))
+		if e := o.NextEvent(); e != nil {
+			t.Errorf("mutation %t: got %+v while the agent may reconnect", isMutation, e)
+		}
+		o.Tick(startTime.Add(o.cfg.Gone))
+		if e, _ := o.NextEvent().(Finished); e.Absent != wantsEnd {
+			t.Errorf("mutation %t: got %+v", isMutation, e)
+		}
+	}
+}
