@@ -73,7 +73,7 @@ func TestFreeze_BlocksChangesOnAllBridgesAndAfterRestart(t *testing.T) {
 			t.Fatal("Clouddriver would retry: ", stderr)
 		}
 		return exit.GetCode() == 1 && strings.HasPrefix(stderr, `error: account "prod-eu" is frozen until `) &&
-			strings.HasSuffix(stderr, " by admin.tokenFile; nothing was changed. Reason: database migration\n")
+			strings.HasSuffix(stderr, " by admin.tokenFile; this command was not started. Reason: database migration\n")
 	}
 	second.WaitFor("the other bridge rejects changes", func() bool { return isRejected(second) })
 	stdout, stderr, exit := runKubectl(t, second, "prod-eu", "", "-o", "json", "get", "pod", "x")

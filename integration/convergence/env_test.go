@@ -62,6 +62,8 @@ func newEnvironment(t *testing.T) *environment {
 			config["cache"] = map[string]any{"mode": "polling"}
 			// The circuit breaker would let the failures of some sequences stop the others.
 			config["accounts"] = map[string]any{"groupBrake": 0}
+			// A sequence expects its stage to end while a killed agent is still gone.
+			config["operations"] = map[string]any{"agentWaitTimeout": "15s"}
 		},
 	})
 	e.bridge = e.Bridges[0]

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fairlead/fairlead/internal/testing/invariant"
@@ -38,22 +37,22 @@ func testFaults(t *testing.T, env *testenv.Env, s *scenario.Application) {
 			t.Errorf("error %v, want one that names the account", err)
 		}
 	})
-	t.Run("deploy with a disconnected agent fails and changes nothing", func(t *testing.T) {
+	t.Run("deploy with a killed agent waits for its replacement", func(t *testing.T) {
 		invariant.AtMostOnce(t)
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, env.Stop(ctx, "agent", 0, true))
-		manifest := map[string]any{"apiVersion": "v1", "kind": "ServiceAccount",
-			"metadata": map[string]any{"name": "made-while-away", "namespace": s.Namespace}}
-		_, err := s.Deploy(ctx, manifest)
-		wantTaskError(t, err, `agent for account "`+s.Account+`" is not connected`, "nothing was changed")
-		_, err = s.Views(ctx)
+		_, err := s.Views(ctx)
 		must.NoError(t, err) // the cache stays readable while the agent is disconnected
+		id, err := s.REST.PostOps(ctx, testenv.Deploy(s.Account, s.App, object{
+			"apiVersion": "v1", "kind": "ServiceAccount",
+			"metadata": object{"name": "made-while-away", "namespace": s.Namespace}}))
+		must.NoError(t, err)
 		must.NoError(t, env.Start(ctx, "agent", 0))
-		awaitAttached(ctx, t, env, allKinds)
+		_, err = s.REST.WaitTask(ctx, id)
+		must.NoError(t, err)
 		_, err = s.Kube.CoreV1().ServiceAccounts(s.Namespace).Get(ctx, "made-while-away", metav1.GetOptions{})
-		if !apierrors.IsNotFound(err) {
-			t.Errorf("the object of the failed deploy is there or cannot be read: %v", err)
-		}
+		must.NoError(t, err)
+		awaitAttached(ctx, t, env, allKinds)
 		expectWorking(ctx, t, s)
 	})
 	t.Run("Clouddriver that starts without its bridge keeps its accounts and recovers", func(t *testing.T) {

@@ -71,7 +71,7 @@ func testRetryWhileDisconnected(t *testing.T, w *fixture) {
 		}
 		return nil
 	}))
-	if n := w.countAttempts(t, "absent"); n != 3 || !strings.Contains(text, "nothing was changed") ||
+	if n := w.countAttempts(t, "absent"); n != 3 || !strings.Contains(text, "was not started") ||
 		w.countServiceAccounts(t, "absent") != 0 {
 		t.Errorf("an unstarted operation had %d attempts, want 3: %s", n, text)
 	}

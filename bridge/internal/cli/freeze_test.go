@@ -48,6 +48,7 @@ func TestFreeze_BlocksChangesUntilUnfreeze(t *testing.T) {
 	}
 	b.WaitFor("the rejected change is in the history", func() bool {
 		out, _ := runCLI(t, "operations --outcome rejected -o wide")
-		return strings.Contains(out, "delete") && strings.Contains(out, "nothing was changed. Reason: <b>incident</b>")
+		return strings.Contains(out, "delete") &&
+			strings.Contains(out, "this command was not started. Reason: <b>incident</b>")
 	})
 }

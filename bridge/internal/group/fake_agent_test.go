@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -49,6 +50,8 @@ func (b *fakeBridge) admit(ctx context.Context, member string, op *linkv1.Operat
 	switch c, id := b.clusters[member], opts.OperationID; {
 	case b.dead || ctx.Err() != nil:
 		err = cmp.Or(b.crashErr(), ctx.Err())
+	case time.Now().Before(c.drainedUntil):
+		err = &operations.DisconnectedError{Account: member, IsAgentExpected: true}
 	case c.disconnected:
 		err = disconnectedError{}
 	case op.GetRehearsal() != nil:

@@ -51,6 +51,8 @@ type fakeCluster struct {
 	writes []string
 
 	disconnected bool
+	// drainedUntil is when an agent that is expected back returns.
+	drainedUntil time.Time
 	outage       outage
 	// capabilities has the level of each agent replica. omitsCreatedCount is true for an agent of 0.3.0 or earlier.
 	capabilities      []link.Capability

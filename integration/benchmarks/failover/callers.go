@@ -50,7 +50,7 @@ func (b *bench) runCallers(ctx context.Context, bridges ...int) (result callStat
 					reported[account+"/"+name] = true
 				case err == nil && strings.Contains(text, "outcome unknown"):
 					result.unknown++
-				case err == nil && (strings.Contains(text, "nothing was changed") ||
+				case err == nil && (strings.Contains(text, "was not started") ||
 					strings.Contains(text, "is not known")), err != nil &&
 					strings.Contains(err.Error(), "connection refused"):
 					result.notStarted++

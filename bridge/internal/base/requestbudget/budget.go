@@ -21,7 +21,7 @@ const maxBodyBytes = limits.RequestBytes + 5
 
 var (
 	errBusy = fmt.Errorf("the bridge is busy with other large requests (waited %s); "+
-		"nothing was changed, so retry the request", limits.RequestQueueTimeout)
+		"the request was not started, so retry it", limits.RequestQueueTimeout)
 	errTooLarge = fmt.Errorf("the request body exceeds %d bytes", limits.RequestBytes)
 )
 
@@ -123,7 +123,7 @@ func (b *Budget) toConnectError(err error) error {
 		return connect.NewError(connect.CodeResourceExhausted, errTooLarge)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return connect.NewError(connect.CodeUnavailable, fmt.Errorf("the request body stalled or did not arrive "+
-			"within %s; nothing was changed, so retry the request", b.receiveTimeout))
+			"within %s; the request was not started, so retry it", b.receiveTimeout))
 	}
 	return connect.NewError(connect.CodeInvalidArgument, errors.New("cannot read the request body"))
 }

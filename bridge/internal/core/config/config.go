@@ -218,7 +218,8 @@ type Fiat struct{ URL string }
 // Operations configures the routing and history of operations.
 type Operations struct {
 	// Mode is how operations are assigned to an account's agents: failover or distributed.
-	Mode       string
+	Mode string
+	// AbsentWait is how long after it has disconnected an agent is expected back.
 	AbsentWait time.Duration
 	Retention  time.Duration
 }

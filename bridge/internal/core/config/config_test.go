@@ -58,7 +58,7 @@ func TestParse_AppliesDefaultsAndFileValues(t *testing.T) {
 	host, _ := os.Hostname()
 	if c.Name != host || c.Agents.Address != ":9091" || c.Plugin.Address != "127.0.0.1:9092" ||
 		c.Admin.Address != "127.0.0.1:8082" || c.Metrics.Address != ":8008" ||
-		c.Operations.AbsentWait != 15*time.Second || c.Log.Level != "info" || c.Agents.Plaintext ||
+		c.Operations.AbsentWait != 5*time.Minute || c.Log.Level != "info" || c.Agents.Plaintext ||
 		c.Cache.MaximumBodyBytes != 3<<20 {
 		t.Errorf("%+v", c)
 	}

@@ -319,7 +319,8 @@ var keys = []Key{
 		"The bridge triggers a role sync when accounts or their permissions change. " +
 		"See [permissions](accounts.md#permissions).",
 		func(c *Config) any { return &c.Fiat.URL }},
-	{"operations.agentWaitTimeout", "15s", "How long an operation waits for a disconnected agent.",
+	{"operations.agentWaitTimeout", "5m",
+		"How long after an agent disconnects stages [wait for it](operations.md#while-an-agent-is-disconnected).",
 		func(c *Config) any { return &c.Operations.AbsentWait }},
 	{"operations.retention", "720h", "Retention period of the operation history.",
 		func(c *Config) any { return &c.Operations.Retention }},

@@ -23,8 +23,10 @@ type DisconnectedError struct {
 	LastSeen time.Time
 	// OtherBridgesWithAgent lists the other bridges to which an agent of the account is connected.
 	OtherBridgesWithAgent []string
-	// SinceLastSeen is the time elapsed since LastSeen. WaitDuration is how long the operation waited for an agent.
-	SinceLastSeen, WaitDuration time.Duration
+	// SinceLastSeen is the time elapsed since LastSeen.
+	SinceLastSeen time.Duration
+	// IsAgentExpected is true if the agent disconnected less than Config.AgentWaitTimeout ago.
+	IsAgentExpected bool
 }
 
 func (e *DisconnectedError) describeLastSeen() string {
@@ -42,18 +44,15 @@ func (e *DisconnectedError) DescribeAgent() string {
 	return fmt.Sprintf("Agent %q of account %q is disconnected (%s).", e.Agent, e.Account, e.describeLastSeen())
 }
 
+// Error describes only the command, because earlier commands of the same stage may have changed the cluster.
 func (e *DisconnectedError) Error() string {
-	waited := "; did not wait"
-	if e.WaitDuration >= time.Second {
-		waited = fmt.Sprintf("; waited %s", e.WaitDuration.Round(time.Second))
-	}
 	if len(e.OtherBridgesWithAgent) > 0 {
-		return fmt.Sprintf("agent for account %q is connected to bridge %s, which is unreachable from this bridge%s; "+
-			"nothing was changed. Check peers.address and peers.advertise on that bridge",
-			e.Account, strings.Join(e.OtherBridgesWithAgent, ", "), waited)
+		return fmt.Sprintf("agent for account %q is connected to bridge %s, which is unreachable from this bridge; "+
+			"this command was not started. Check peers.address and peers.advertise on that bridge",
+			e.Account, strings.Join(e.OtherBridgesWithAgent, ", "))
 	}
-	return fmt.Sprintf("agent for account %q is not connected (%s)%s; nothing was changed", e.Account,
-		e.describeLastSeen(), waited)
+	return fmt.Sprintf("agent for account %q is not connected (%s); this command was not started", e.Account,
+		e.describeLastSeen())
 }
 
 // NotStarted returns true, because the operation is safe to retry.

@@ -134,7 +134,7 @@ type FrozenError struct {
 }
 
 func (e *FrozenError) Error() string {
-	return fmt.Sprintf("account %q is frozen until %s by %s; nothing was changed. Reason: %s", e.Account,
+	return fmt.Sprintf("account %q is frozen until %s by %s; this command was not started. Reason: %s", e.Account,
 		formatTime(time.UnixMilli(e.Freeze.ExpiresAt)), e.Freeze.Actor, e.Freeze.Reason)
 }
 

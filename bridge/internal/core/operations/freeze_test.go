@@ -143,7 +143,7 @@ func TestFrozenError_IncludesActorExpiryAndReason(t *testing.T) {
 		err := &FrozenError{Account: "prod", Freeze: store.Freeze{ExpiresAt: until.UnixMilli(), Actor: "ada",
 			Reason: "<b>migration</b> 100%s"}}
 		if want := `account "prod" is frozen until ` + want +
-			` by ada; nothing was changed. Reason: <b>migration</b> 100%s`; err.Error() != want {
+			` by ada; this command was not started. Reason: <b>migration</b> 100%s`; err.Error() != want {
 			t.Errorf("%s\nwant %s", err, want)
 		}
 	}
@@ -192,7 +192,8 @@ func testFrozenAccount(t *testing.T, d *storetest.DB) {
 	})
 	list, err := w.store.Operations(t.Context(), store.OperationFilter{Outcome: "refused", Verb: "apply", Limit: 10})
 	if err != nil || len(list) != 1 || list[0].Target != "Secret s" || !list[0].Mutation ||
-		list[0].Waited >= 0 || !strings.HasSuffix(list[0].Reason, "by ada; nothing was changed. Reason: migration") {
+		list[0].Waited >= 0 ||
+		!strings.HasSuffix(list[0].Reason, "by ada; this command was not started. Reason: migration") {
 		t.Errorf("%+v, %v", list, err)
 	}
 	minutes, err := w.store.CountOperationsPerMinute(t.Context(), time.Hour, nil)

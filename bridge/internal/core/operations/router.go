@@ -28,9 +28,6 @@ import (
 const (
 	// defaultTimeout applies to callers without a deadline. It is Clouddriver's default for jobs.local.timeout-minutes.
 	defaultTimeout = 10 * time.Minute
-	// recentDisconnectPeriod is how long after an agent disconnects a read still waits for the agent. Later reads fail
-	// immediately, so that UI pages that poll are not slowed down by a cluster that is offline.
-	recentDisconnectPeriod = time.Minute
 	// resultGracePeriod is how long an agent can still report the result of a canceled or expired operation
 	// (link.OperationsConfig).
 	//
@@ -78,7 +75,7 @@ type operationRecord struct {
 
 // Config configures a Router.
 type Config struct {
-	// AgentWaitTimeout is how long an operation waits for a disconnected agent.
+	// AgentWaitTimeout is how long after it has disconnected an agent is expected back.
 	AgentWaitTimeout time.Duration
 	Accounts         *accounts.Registry
 	History          *History
@@ -98,6 +95,7 @@ type Router struct {
 	metrics          *metrics
 	peerLookupNeeded chan struct{}
 	writes           writeCounters
+	startedAt        time.Time
 
 	mu               sync.Mutex
 	operationTracker *link.Operations
@@ -117,7 +115,7 @@ func New(cfg Config) (*Router, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Router{cfg: cfg, operationTracker: tracker, pendingCalls: map[string]*pendingCall{},
+	r := &Router{cfg: cfg, startedAt: time.Now(), operationTracker: tracker, pendingCalls: map[string]*pendingCall{},
 		streams: map[string]*Stream{}, delayedStreams: map[*Stream]bool{},
 		peerLookupNeeded: wake.New(), lastPeerLookup: map[string]time.Time{}, pendingPeerLookups: map[string]bool{}}
 	r.metrics = newMetrics(cfg.Metrics, r)
@@ -266,13 +264,10 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 			Failures: []*linkv1.Failure{{Cause: linkv1.Failure_CAUSE_CLIENT,
 				Message: fmt.Sprintf(
 					"the command and its manifests are %d bytes, which exceeds the agent's limit of %d; "+
-						"nothing was changed. Split the manifests into smaller deployments", size, maxOperationBytes)}}}, nil
+						"this command was not started. Split the manifests into smaller deployments",
+					size, maxOperationBytes)}}}, nil
 	}
 	start := time.Now()
-	wait := r.cfg.AgentWaitTimeout
-	if !mutation {
-		wait = readWaitTimeout(call.CallerOf(ctx), status, wait)
-	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = start.Add(defaultTimeout)
@@ -283,7 +278,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		Operation:  op,
 		Mutation:   mutation,
 		Deadline:   deadline,
-		AbsentWait: wait,
+		AbsentWait: r.reconnectTimeout(call.CallerOf(ctx), status, mutation),
 		Session:    opts.Session,
 		Spread:     r.cfg.IsDistributed != nil && r.cfg.IsDistributed(account),
 
@@ -321,7 +316,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	finished, err := r.waitForResult(ctx, request.ID, c, output)
 	outcome := finished.Outcome
 	if err == nil && finished.Absent {
-		outcome, err = nil, r.disconnectedError(account, start)
+		outcome, err = nil, r.disconnectedError(account)
 	}
 	record.agentInstance, record.outcome, record.err = finished.Instance, outcome, err
 	if finished.Instance != "" {
@@ -350,7 +345,7 @@ func (r *Router) recordRejection(record operationRecord, op *linkv1.Operation) {
 }
 
 // disconnectedError returns the error for an operation that no agent picked up, using the account's current status.
-func (r *Router) disconnectedError(account string, start time.Time) error {
+func (r *Router) disconnectedError(account string) error {
 	status, _ := r.cfg.Accounts.Get(account)
 	return &DisconnectedError{
 		Account:               account,
@@ -358,7 +353,7 @@ func (r *Router) disconnectedError(account string, start time.Time) error {
 		LastSeen:              status.LastSeen,
 		OtherBridgesWithAgent: status.OtherBridges,
 		SinceLastSeen:         time.Since(status.LastSeen),
-		WaitDuration:          time.Since(start),
+		IsAgentExpected:       r.isAgentExpected(status),
 	}
 }
 

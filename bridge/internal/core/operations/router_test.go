@@ -58,14 +58,13 @@ func TestRouter_WithDatabase(t *testing.T) {
 
 func testMutationWaitsForAgent(t *testing.T, d *storetest.DB) {
 	const agentWait = 1200 * time.Millisecond
-	w := newFixture(t, d, agentWait)
+	w, start := newFixture(t, d, agentWait), time.Now()
 	r := must.Receive(t, waitTimeout, "the change", w.runAsync(t.Context(), "a", newGet("x"), asMutation, io.Discard))
 	var disconnected *DisconnectedError
-	if !errors.As(r.err, &disconnected) || !disconnected.NotStarted() || disconnected.WaitDuration < agentWait {
+	if !errors.As(r.err, &disconnected) || !disconnected.NotStarted() || time.Since(start) < agentWait {
 		t.Fatalf("%v, %+v", r.outcome, r.err)
 	}
-	for _, text := range []string{`agent for account "a" is not connected (never seen)`, "; waited ",
-		"nothing was changed"} {
+	for _, text := range []string{`agent for account "a" is not connected (never seen)`, "was not started"} {
 		if !strings.Contains(r.err.Error(), text) {
 			t.Errorf("%q does not contain %q", r.err, text)
 		}
@@ -74,8 +73,9 @@ func testMutationWaitsForAgent(t *testing.T, d *storetest.DB) {
 
 func testReadSkipsLongDisconnectedAgent(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
+	w.startedAt = w.startedAt.Add(-time.Minute)
 	r := must.Receive(t, waitTimeout, "the read", w.runAsync(t.Context(), "a", newGet("x"), asRead, io.Discard))
-	if r.err == nil || !strings.Contains(r.err.Error(), "did not wait") {
+	if !IsAgentExpected(r.err) {
 		t.Errorf("a read: %v", r.err)
 	}
 	change := w.runAsync(t.Context(), "a", newGet("x"), asMutation, io.Discard)
@@ -86,17 +86,9 @@ func testReadSkipsLongDisconnectedAgent(t *testing.T, d *storetest.DB) {
 		r.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Errorf("%v %v", r.outcome, r.err)
 	}
-	// A read does wait for an agent that disconnected recently. Deck's read waits only for a routine reconnect.
+	// A read does wait for an agent that has just disconnected.
 	w.CloseStream("s")
 	w.directory.RemoveSession("s")
-	fromDeck := w.runAsync(call.WithCaller(t.Context(), call.Caller{IsDeck: true}), "a", newGet("x"), asRead,
-		io.Discard)
-	if r := must.Receive(t, waitTimeout, "Deck's read", fromDeck); !errors.As(r.err, new(*DisconnectedError)) {
-		t.Errorf("Deck's read: %v", r.err)
-	}
-	if absence := time.Since(w.directory.LastServedAt("a")); absence < 5*time.Second {
-		t.Errorf("Deck's read failed after %s, when the agent could still reconnect", absence)
-	}
 	read := w.runAsync(t.Context(), "a", newGet("x"), asRead, io.Discard)
 	a = w.connect("s2", "i", "a")
 	id, _ = a.expectStart("the read, which has waited")
@@ -403,9 +395,11 @@ func testBusyRouterAcknowledgesResults(t *testing.T, d *storetest.DB) {
 
 func TestDisconnectedError_Message(t *testing.T) {
 	for want, err := range map[string]*DisconnectedError{
-		`agent for account "a" is not connected (never seen); did not wait; nothing was changed`:                                  {Account: "a"},
-		`agent for account "a" is not connected (last seen 4m12s ago); waited 15s; nothing was changed`:                           {Account: "a", LastSeen: time.Now(), SinceLastSeen: 252 * time.Second, WaitDuration: 15 * time.Second},
-		`agent for account "a" is connected to bridge b1, b2, which is unreachable from this bridge; waited 15s; nothing was cha`: {Account: "a", OtherBridgesWithAgent: []string{"b1", "b2"}, WaitDuration: 15 * time.Second},
+		`agent for account "a" is not connected (never seen); this command was not started`: {Account: "a"},
+		`agent for account "a" is not connected (last seen 4m12s ago); this command was not started`: {Account: "a",
+			LastSeen: time.Now(), SinceLastSeen: 252 * time.Second},
+		`agent for account "a" is connected to bridge b1, b2, which is unreachable from this bridge; this command`: {
+			Account: "a", OtherBridgesWithAgent: []string{"b1", "b2"}},
 	} {
 		if got := err.Error(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q, want %q", got, want)

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -193,6 +195,15 @@ type commandResult struct {
 	readScope call.ReadScope
 }
 
+// mayWaitForAgent reports whether a stage should send the command again, because its agent is expected back.
+func (r commandResult) mayWaitForAgent() bool {
+	// Clouddriver lists an account's custom kinds under a lock, so a wait would also block its request threads.
+	if slices.Equal(r.op.GetList().GetKinds(), []string{"customResourceDefinition"}) {
+		return false
+	}
+	return operations.IsAgentExpected(r.err) || r.outcome.GetLeaving()
+}
+
 // sendResult sends the output that kubectl would have printed, followed by the Exit frame.
 func (s *Server) sendResult(m *clouddriverv1.ExecuteRequest, out *frameWriter, started time.Time,
 	r commandResult) error {
@@ -201,6 +212,7 @@ func (s *Server) sendResult(m *clouddriverv1.ExecuteRequest, out *frameWriter, s
 	// has already started that command.
 	exit := &clouddriverv1.Exit{Code: int32(code), Killed: code != 0 && !isNamespaceList(r.op) && m.GetResume() == "" &&
 		kubectl.IsRetryable(r.isMutation, r.outcome, isNotStarted(r.err))}
+	exit.AgentExpected = exit.GetKilled() && r.mayWaitForAgent()
 	exit.Shared, exit.NeedsMember = r.readScope == call.ReadScopeMerged, r.readScope == call.ReadScopeMemberRequired
 	exit.Health, exit.Denied = r.health, m.GetPoll() && r.err == nil && isOnlyDenied(r.outcome)
 	s.opts.Log.Debug("command finished", "account", m.GetAccount(), "operation", operationName(r.op), "exit", code,
@@ -216,7 +228,8 @@ func (s *Server) sendResult(m *clouddriverv1.ExecuteRequest, out *frameWriter, s
 // account may yet exist, so the error lets Clouddriver retry.
 func unknownAccountError(account string, complete bool) error {
 	if !complete {
-		return &notStartedError{fmt.Errorf("account %q is not known yet because the bridge has just started or cannot reach its database; nothing was changed", account)}
+		return &notStartedError{fmt.Errorf("account %q is not known yet because the bridge has just started or "+
+			"cannot reach its database; this command was not started", account)}
 	}
 	return fmt.Errorf("account %q is not known to this bridge because no agent declares it (see \"fairlead account list\")",
 		account)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -222,15 +221,19 @@ func (ap applier) runStep(ctx context.Context, account string, i int, attempt st
 	return a
 }
 
-// runOp repeats an operation that has certainly changed nothing. Each retry needs its own ID, because the agent would
-// otherwise return the stored failure.
+// runOp repeats an operation that has certainly changed nothing. A retry after a failure needs its own ID, because the
+// agent would otherwise return the stored failure. An operation that no agent has picked up keeps its ID, by which a
+// resumed rollout finds out whether it ran.
 func (ap applier) runOp(ctx context.Context, account string, op *linkv1.Operation, attempt string) member.Result {
 	var last member.Result
 	ap.client.WithAgentDeadline(time.Time{}).Retry(ctx, func(retries int) member.Result {
 		if retries > 0 && ap.mayResend != nil && !ap.mayResend() {
 			return member.Result{} // This ends the retries.
 		}
-		last = ap.sendOp(ctx, account, op, attempt+strings.Repeat("+", retries))
+		last = ap.sendOp(ctx, account, op, attempt)
+		if !last.IsDisconnected() {
+			attempt += "+"
+		}
 		return last
 	})
 	return last

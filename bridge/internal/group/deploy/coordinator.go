@@ -59,7 +59,7 @@ func (c *coordinator) resetPhases(caller call.Caller) {
 	}}
 	c.tracker, c.verifier = t, newVerifier(c.rolloutRequest, c.Pool.Client(c.Spec.Name), c.Log)
 	c.sequencer = sequencer{rolloutRequest: c.rolloutRequest, tracker: t, journal: c.Journal, row: &c.lease.Row}
-	c.preflight = &preflight{Set: c.Set, tracker: t, client: c.client.WithAgentDeadline(c.Pool.AgentDeadline(c.Spec)),
+	c.preflight = &preflight{Set: c.Set, tracker: t, client: c.client.BeforeFirstWave(c.Spec),
 		previous: c.Journal.Previous, newStateRecorder: c.newStateRecorder, isStrict: c.hasStrictPreflight,
 		directory: c.Directory, revisions: newRevisionFinder(c.rolloutRequest, t, c.HealthPolicy)}
 	c.saver = &saver{rolloutRequest: c.rolloutRequest, tracker: t, sequencer: c.sequencer, diff: &c.preflight.diff,

@@ -211,7 +211,7 @@ func (d *actionDriver) apply(ctx context.Context, a rollout.Apply) rollout.Resul
 	}
 	defer release()
 	// The reads before and after a change repeat the read of the dry run, which the history already has.
-	client = client.WithRepeatedReads()
+	client = client.WithRepeatedReads().AwaitingExpectedAgents(d.applyWaitCtx)
 	return applier{Set: d.Set, tracker: d.tracker, pool: d.Pool, lease: d.lease, rolloutID: d.id, client: client,
 		recorder: d.newStateRecorder(client, a.Member, a.Resumed), admitMember: d.admitMember, waitCtx: d.applyWaitCtx}.
 		applyToMember(ctx, a, d.mayChange)

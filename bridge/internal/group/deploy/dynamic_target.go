@@ -94,7 +94,7 @@ func (d *Deployer) resolveDynamicTarget(ctx context.Context, r *rolloutRequest, 
 // listVersions returns the versions in each member, and the errors of the members that cannot be read.
 func (d *Deployer) listVersions(ctx context.Context, r *rolloutRequest,
 	stage dynamictarget.Stage) (map[string][]dynamictarget.Version, memberTargets) {
-	client := d.Pool.Client(r.Spec.Name).WithAgentDeadline(d.Pool.AgentDeadline(r.Spec))
+	client := d.Pool.Client(r.Spec.Name).BeforeFirstWave(r.Spec)
 	lists := make([][]dynamictarget.Version, len(r.Members))
 	results := make([]member.Result, len(r.Members))
 	member.ForEach(r.Members, func(i int, name string) {

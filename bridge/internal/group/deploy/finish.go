@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/kubectl"
@@ -84,6 +85,21 @@ func (r *rolloutRequest) respond(res executionResult, send func(*clouddriverv1.R
 		}
 	}
 	send(resultFrame(end))
+}
+
+// rewordForCleanup returns a send function for the cleanup that ends a Deploy stage. Its errors must not claim that
+// nothing was changed, because users read them as the result of the whole stage.
+func rewordForCleanup(send func(*clouddriverv1.RolloutResponse)) func(*clouddriverv1.RolloutResponse) {
+	replacer := strings.NewReplacer(rollout.NoChangeNote, "the deploy succeeded, but no old version was deleted")
+	return func(response *clouddriverv1.RolloutResponse) {
+		if result := response.GetResult(); result != nil {
+			result.Error = replacer.Replace(result.GetError())
+			for _, section := range result.GetErrorSections() {
+				section.Text = replacer.Replace(section.GetText())
+			}
+		}
+		send(response)
+	}
 }
 
 // reportSuccess names the members whose plans are empty, and counts the members in which the rollout has succeeded.

@@ -58,7 +58,7 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 	}
 	p, err := plan.New([]*linkv1.Operation{op}, req.id, member.CallerOf(ctx))
 	if err != nil {
-		return member.FailedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
+		return member.FailedOutcome(fmt.Sprintf("group %s: %s; this command was not started", r.Name, err)), nil
 	}
 	if !p.IsEmpty() {
 		var target string
@@ -69,7 +69,7 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 	if op.GetRolloutUndo() == nil && (existing == nil || existing.IsUnfinished()) {
 		switch req.earlierStages, err = d.Journal.LoadPipelineState(ctx, r.Name, req.id); {
 		case err != nil && existing == nil:
-			return nil, call.NotStarted(fmt.Errorf("group %s: %w; nothing was changed", r.Name, err))
+			return nil, call.NotStarted(fmt.Errorf("group %s: %w; this command was not started", r.Name, err))
 		case err != nil:
 			return nil, fmt.Errorf("group %s: the command was interrupted: %w", r.Name, err)
 		}
@@ -87,7 +87,7 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 		err = req.Substitute(ctx, d.Directory, existing)
 	}
 	if err != nil {
-		return member.FailedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
+		return member.FailedOutcome(fmt.Sprintf("group %s: %s; this command was not started", r.Name, err)), nil
 	}
 	warnings := req.SubstitutionWarnings()
 	e := d.newCoordinator(ctx, req)
@@ -95,7 +95,7 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 	changed := slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed })
 	switch {
 	case err != nil && existing == nil && !e.saver.inJournal:
-		return nil, call.NotStarted(fmt.Errorf("group %s: %w; nothing was changed", r.Name, err))
+		return nil, call.NotStarted(fmt.Errorf("group %s: %w; this command was not started", r.Name, err))
 	case err != nil:
 		return nil, fmt.Errorf("group %s: %w", r.Name, err)
 	case res.errorMessage != "" && !changed && (e.tracker.anyMemberDisconnected.Load() || e.saveFailed):

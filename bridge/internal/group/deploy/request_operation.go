@@ -33,6 +33,9 @@ import (
 // retries. A permanent failure is sent as the result.
 func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	send func(*clouddriverv1.RolloutResponse)) error {
+	if history.ActionOf(history.VerbOf(m.GetOperation())) == history.Cleanup {
+		send = rewordForCleanup(send)
+	}
 	fail := func(format string, args ...any) error {
 		message := "group " + m.GetAccount() + ": " + fmt.Sprintf(format, args...)
 		send(resultFrame(&clouddriverv1.RolloutResponse_Result{Error: message}))
@@ -69,12 +72,12 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		return fail("the operation was interrupted: %s", journal.ErrNotRecorded)
 	}
 	if req.Spec, err = withStageTimeout(spec, m.GetStableManifestTimeoutMinutes()); err != nil {
-		return fail("%s; nothing was changed", err)
+		return fail("%s; %s", err, rollout.NoChangeNote)
 	}
 	if err := d.authorizeRollout(ctx, members, existing); errors.Is(err, registry.ErrRolesUnknown) {
 		return err
 	} else if err != nil {
-		return fail("%s; nothing was changed", err)
+		return fail("%s; %s", err, rollout.NoChangeNote)
 	}
 	// An undo excludes no members, because it must also roll back the members that failed.
 	if !req.isUndo() {
@@ -83,12 +86,12 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		}
 	}
 	if err := req.setPlans(ctx, m, members, existing); err != nil {
-		return fail("%s; nothing was changed", err)
+		return fail("%s; %s", err, rollout.NoChangeNote)
 	}
 	if m.GetDynamicTarget() != nil && len(m.GetPlans()) == 0 && existing == nil {
 		stage, err := parseDynamicTarget(req.action(), m.GetDynamicTarget())
 		if err != nil {
-			return fail("%s; nothing was changed", err)
+			return fail("%s; %s", err, rollout.NoChangeNote)
 		}
 		planRequest, err := d.resolveDynamicTarget(ctx, &req, stage, members)
 		if err != nil {
@@ -100,11 +103,11 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		}
 	}
 	if err := req.Substitute(ctx, d.Directory, existing); err != nil {
-		return fail("%s; nothing was changed", err)
+		return fail("%s; %s", err, rollout.NoChangeNote)
 	}
 	if existing == nil {
 		if err := d.checkDefaultNamespaces(ctx, &req, m); err != nil {
-			return fail("%s; nothing was changed", err)
+			return fail("%s; %s", err, rollout.NoChangeNote)
 		}
 	}
 	unplanned := slices.DeleteFunc(slices.Clone(req.Members), func(name string) bool {

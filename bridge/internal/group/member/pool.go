@@ -186,8 +186,8 @@ func (c Client) admissionRequest(ctx context.Context, queue shareQueue, member s
 	return r
 }
 
-// AgentDeadline returns the time until which an operation that starts now waits for disconnected agents.
-func (p *Pool) AgentDeadline(r *groupspec.Spec) time.Time {
+// agentDeadline returns the time until which an operation that starts now waits for disconnected agents.
+func (p *Pool) agentDeadline(r *groupspec.Spec) time.Time {
 	return time.Now().Add(max(r.WaitForDisconnected, time.Until(*p.agentsDueAt.Load())))
 }
 

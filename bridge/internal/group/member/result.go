@@ -135,6 +135,9 @@ func (a *Result) IsDisconnected() bool {
 		a.Outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED
 }
 
+// IsAgentExpected reports whether no agent picked up the operation, but one may return soon.
+func (a *Result) IsAgentExpected() bool { return operations.IsAgentExpected(a.Err) }
+
 // FailedWith reports whether the API server rejected the operation with a metav1.StatusReason.
 func (a *Result) FailedWith(reason string) bool {
 	failures := a.Outcome.GetFailures()

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -19,6 +21,8 @@ const (
 	// brokenMemberTTL is how long a client retries no error of a member after its retries did not help. Otherwise, a
 	// permanent error would cost the whole timeout for each manifest.
 	brokenMemberTTL = time.Minute
+	// expectedAgentInterval is the delay between the attempts of an operation whose agent is expected back.
+	expectedAgentInterval = 5 * time.Second
 )
 
 var (
@@ -34,7 +38,10 @@ var (
 type retryPolicy struct {
 	// agentDeadline returns the time until which an operation that starts now waits for a disconnected agent.
 	agentDeadline func() time.Time
-	timeout       time.Duration
+	// awaitsExpectedAgents reports whether to keep waiting after agentDeadline for an agent that is expected back. It
+	// may be nil.
+	awaitsExpectedAgents func() bool
+	timeout              time.Duration
 	// brokenAt has the time at which the retries for a member last timed out. Copies of a client share it.
 	brokenAt *sync.Map
 }
@@ -45,12 +52,37 @@ func (c Client) WithAgentDeadline(t time.Time) Client {
 	return c
 }
 
+// AwaitingExpectedAgents returns a client whose operations for a stage also wait for an agent that is expected back, as
+// those of a single account do. The waits end when stop is done.
+func (c Client) AwaitingExpectedAgents(stop context.Context) Client {
+	c.retry.awaitsExpectedAgents = func() bool { return stop.Err() == nil }
+	return c
+}
+
+// BeforeFirstWave returns a client for the reads and dry runs that decide which members a rollout includes.
+func (c Client) BeforeFirstWave(spec *groupspec.Spec) Client {
+	c = c.WithAgentDeadline(c.pool.agentDeadline(spec))
+	if !spec.SkipDisconnected { // Otherwise, a disconnected member does not fail the stage.
+		c.retry.awaitsExpectedAgents = func() bool { return true }
+	}
+	return c
+}
+
+// shouldAwaitAgent reports whether a stage's operation waits for the agent whose absence has caused a result.
+func (p retryPolicy) shouldAwaitAgent(ctx context.Context, a *Result) bool {
+	isStage := call.CallerOf(ctx).Execution != ""
+	return isStage && a.IsAgentExpected() && p.awaitsExpectedAgents != nil && p.awaitsExpectedAgents()
+}
+
 // ForPolling returns a client for a caller that repeats its reads or must respond soon. The client waits for no agent,
 // and retries only briefly.
 func (c Client) ForPolling() Client {
 	c.retry = retryPolicy{timeout: pollRetryTimeout, brokenAt: &sync.Map{}}
 	return c.WithAgentDeadline(time.Time{})
 }
+
+// IsForPolling reports whether the client leaves the wait for an agent to its caller.
+func (c Client) IsForPolling() bool { return c.retry.timeout == pollRetryTimeout }
 
 // Retry calls send again while the agent is disconnected, and after a transient error of an operation that changed
 // nothing. Every read and dry run uses Retry. Write does not call it, because its caller decides whether the change
@@ -66,6 +98,8 @@ func (c Client) Retry(ctx context.Context, send func(attempt int) Result) Result
 		}
 		switch brokenAt, wasBroken := c.retry.brokenAt.Load(a.Member); {
 		case a.IsDisconnected() && time.Now().Before(agentDeadline):
+		case c.retry.shouldAwaitAgent(ctx, &a):
+			delay = expectedAgentInterval
 		case !a.IsTransient() || a.mayHaveWritten || wasBroken && time.Since(brokenAt.(time.Time)) < brokenMemberTTL:
 			return a
 		case time.Now().Before(deadline):

@@ -69,7 +69,7 @@ func (q *Reader) PlanningRead(ctx context.Context, group string, planning *cloud
 }
 
 func (q *Reader) planningClient(r *groupspec.Spec) member.Client {
-	return q.Pool.Client(r.Name).WithAgentDeadline(q.Pool.AgentDeadline(r))
+	return q.Pool.Client(r.Name).BeforeFirstWave(r)
 }
 
 // readForNewMember runs a planning read for an imaginary member that has no workloads yet. With the use-source-capacity

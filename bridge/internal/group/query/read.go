@@ -170,7 +170,29 @@ func (q *Reader) readMembers(ctx context.Context, client member.Client, r *group
 	case len(found) == 0:
 		failure = member.GroupFailure(r, errors.New("no member is connected"))
 	}
+	isFromOrca := client.IsForPolling() && call.CallerOf(ctx).Execution != ""
+	lacksResponses := len(problems) > 0 || len(found)+len(missing) == 0
+	if isFromOrca && lacksResponses {
+		failure = asRepeatable(failure, results)
+	}
 	return found, disconnected, failure, func() { q.BufferedBytes.Add(-bufferedBytes) }
+}
+
+// asRepeatable returns the failure of a read as that of a single account without an agent, if no member has failed for
+// another reason. Orca then repeats the read instead of failing its stage.
+func asRepeatable(failure *linkv1.Outcome, results []member.Result) *linkv1.Outcome {
+	repeatable := &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED,
+		Reason: failure.GetFailures()[0].GetMessage()}
+	for _, a := range results {
+		isAnswered := a.OK() || a.IsNotFound()
+		if a.Truncated || (!isAnswered && !a.IsDisconnected()) {
+			return failure
+		}
+		if a.IsAgentExpected() {
+			repeatable.Leaving = true
+		}
+	}
+	return repeatable
 }
 
 // membersForRevisionHistory returns the members on which to run "rollout history". After an incomplete rollout, these

@@ -158,7 +158,8 @@ func (d *Directory) Resolve(name string) (r *groupspec.Spec, members []string, e
 	all, complete := d.Accounts.List()
 	if !complete {
 		// Fail instead of returning a partial member list, which would be mistaken for the whole group.
-		return nil, nil, call.NotStarted(fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name))
+		return nil, nil, call.NotStarted(fmt.Errorf(
+			"group %q: the bridge has not loaded all accounts yet; this command was not started", name))
 	}
 	selected := MembersOf(r, all)
 	if _, problem := d.checkVisible(r, selected, all); problem.ReasonCode != "" {

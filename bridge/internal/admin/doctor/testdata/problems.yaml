@@ -173,7 +173,7 @@ sections:
     note: Clouddriver bypassed the plugin for a command, and used the account's kubeconfig, which reaches no cluster.
     fix: See [`plugin-self-check`](#plugin-self-check).
   - messages: ['group "NAME" cannot be changed']
-    note: The plugin's part `rollout` is missing, and nothing was changed. Stages on the members' accounts still work.
+    note: The plugin's part `rollout` is missing, so the command was not started. Stages on the members' accounts still work.
     fix: See [`plugin-self-check`](#plugin-self-check).
   - anchor: second-account-source
     note: >-

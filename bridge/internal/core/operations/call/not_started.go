@@ -1,6 +1,6 @@
 package call
 
-// NotStarted returns an error that lets Clouddriver retry the command, usually because nothing was changed.
+// NotStarted returns an error that lets Clouddriver retry the command, usually because it changed nothing.
 func NotStarted(err error) error { return &notStartedError{err} }
 
 type notStartedError struct{ error }

@@ -115,7 +115,7 @@ func unfinishedMessage(op *linkv1.Operation, outcome *linkv1.Outcome) string {
 	case linkv1.Outcome_STATE_DONE:
 		return ""
 	case linkv1.Outcome_STATE_NOT_STARTED:
-		return "the operation was not started and nothing was changed: " + reason
+		return "this command was not started: " + reason
 	case linkv1.Outcome_STATE_RESULT_LOST:
 		if isMutation(op) {
 			advice = "; the operation did run, so check the resource before you retry"

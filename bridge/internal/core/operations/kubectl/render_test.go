@@ -114,7 +114,7 @@ func TestRender_MatchesKubectl(t *testing.T) {
 			doneOutcome(), "", "", 0},
 		{"nothing to list is an empty list, not a text", listOp, doneOutcome(), "", "", 0},
 		{"not started", applyOp, &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED, Reason: "the agent stops"},
-			"", "error: the operation was not started and nothing was changed: the agent stops\n", 1},
+			"", "error: this command was not started: the agent stops\n", 1},
 		{"stopped read", getOp, &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "deadline"}, "",
 			"error: the operation was canceled before it finished: deadline\n", 1},
 		{"stopped mutation", applyOp, &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "deadline"}, "",

@@ -16,12 +16,15 @@ const (
 	maxProgressReasons = 3
 )
 
+// NoChangeNote ends the error of a rollout that has changed no member.
+const NoChangeNote = "nothing was changed"
+
 // Headline returns one line about a rollout that did not succeed.
 func (s State) Headline() string {
 	if s.Outcome != Rejected {
 		return "rollout stopped " + s.DescribeStop()
 	}
-	return cmp.Or(s.Reason, s.describePreflightFailures()) + "; nothing was changed"
+	return cmp.Or(s.Reason, s.describePreflightFailures()) + "; " + NoChangeNote
 }
 
 // describePreflightFailures counts the members that rejected the change apart from those that never received it.

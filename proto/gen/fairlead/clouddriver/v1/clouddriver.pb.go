@@ -1158,7 +1158,10 @@ type Exit struct {
 	// The result of ExecuteRequest.health_check. Unset if the bridge has nothing to add to Clouddriver's status.
 	Health *Health `protobuf:"bytes,5,opt,name=health,proto3" json:"health,omitempty"`
 	// The poll failed only because the API server denied access to some kinds. The output is complete for the others.
-	Denied        bool `protobuf:"varint,6,opt,name=denied,proto3" json:"denied,omitempty"`
+	Denied bool `protobuf:"varint,6,opt,name=denied,proto3" json:"denied,omitempty"`
+	// The command was not started, and its agent disconnected so recently that it is expected back. A stage should send
+	// the command again instead of failing. Implies killed. Bridges of 0.7.0 and earlier never set it.
+	AgentExpected bool `protobuf:"varint,7,opt,name=agent_expected,json=agentExpected,proto3" json:"agent_expected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1231,6 +1234,13 @@ func (x *Exit) GetHealth() *Health {
 func (x *Exit) GetDenied() bool {
 	if x != nil {
 		return x.Denied
+	}
+	return false
+}
+
+func (x *Exit) GetAgentExpected() bool {
+	if x != nil {
+		return x.AgentExpected
 	}
 	return false
 }
@@ -6146,14 +6156,15 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06stderr\x18\x02 \x01(\fH\x00R\x06stderr\x123\n" +
 	"\x04exit\x18\x03 \x01(\v2\x1d.fairlead.clouddriver.v1.ExitH\x00R\x04exit\x12\x16\n" +
 	"\x06resume\x18\x04 \x01(\tR\x06resumeB\a\n" +
-	"\x05frame\"\xbe\x01\n" +
+	"\x05frame\"\xe5\x01\n" +
 	"\x04Exit\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x16\n" +
 	"\x06killed\x18\x02 \x01(\bR\x06killed\x12\x16\n" +
 	"\x06shared\x18\x03 \x01(\bR\x06shared\x12!\n" +
 	"\fneeds_member\x18\x04 \x01(\bR\vneedsMember\x127\n" +
 	"\x06health\x18\x05 \x01(\v2\x1f.fairlead.clouddriver.v1.HealthR\x06health\x12\x16\n" +
-	"\x06denied\x18\x06 \x01(\bR\x06denied\"\xb5\t\n" +
+	"\x06denied\x18\x06 \x01(\bR\x06denied\x12%\n" +
+	"\x0eagent_expected\x18\a \x01(\bR\ragentExpected\"\xb5\t\n" +
 	"\x0eRolloutRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1c\n" +

@@ -55,6 +55,7 @@ final class RequiredClasses {
   /** The additional classes without which an optional part is skipped, by the name of the part. */
   static final Map<String, List<String>> BY_PART = Map.of(
       "inspections", List.of("org.springframework.beans.BeanUtils"),
+      "health", List.of("org.springframework.web.bind.annotation.ResponseStatus"),
       "rollout", List.of(
           "com.netflix.spinnaker.clouddriver.data.task.DefaultTask",
           "com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation",

@@ -13,6 +13,7 @@ import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
 import io.fairlead.clouddriver.core.client.StatusRequest;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
+import io.fairlead.clouddriver.core.commands.AgentWait;
 import io.fairlead.clouddriver.core.queries.QueryListener;
 import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
@@ -33,6 +34,7 @@ public final class Core {
   public final SelfCheck selfCheck;
   public final BridgeClient bridge;
   public final AccountHooks accountHooks;
+  public final AgentWait agentWait;
 
   private final Settings settings;
   private final CacheHooks cacheHooks;
@@ -51,6 +53,8 @@ public final class Core {
     this.parts = parts;
     this.settings = Settings.read(environment, selfCheck::addSettingError);
     this.bridge = new BridgeClient(settings);
+    this.agentWait =
+        new AgentWait(Settings.readMaxTaskThreads(environment, selfCheck::addSettingError) / 2, AgentWait.INTERVAL);
     this.accountHooks = new AccountHooks(beans, clouddriver, bridge, selfCheck, parts::extend);
     this.cacheHooks = new CacheHooks(beans, bridge, selfCheck, name -> accounts().snapshot().accounts.get(name));
   }
@@ -78,7 +82,7 @@ public final class Core {
       log.info("Fairlead: intercepting commands for agent accounts from {} ({})", name,
           bean.getClass().getSimpleName());
       executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, BridgeClient.IDLE_TIMEOUT,
-          BridgeRetry.DEFAULT, this::findWriteRejection, parts::addToCommand);
+          BridgeRetry.DEFAULT, agentWait, this::findWriteRejection, parts::addToCommand);
       return executor;
     }
     return accountHooks.wrap(cacheHooks.wrap(bean));

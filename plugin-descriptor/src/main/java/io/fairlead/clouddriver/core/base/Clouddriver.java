@@ -73,6 +73,7 @@ public final class Clouddriver {
   public static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
   public static final String FIAT_EVALUATOR = "com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator";
   public static final String HEADERS = "com.netflix.spinnaker.kork.common.Header";
+  public static final String POD_CONTROLLER = KUBERNETES + "controllers.PodController";
   public static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
   public static final String SEARCH_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.SearchController";
   public static final String SEARCH_RESULT_SET = "com.netflix.spinnaker.clouddriver.search.SearchResultSet";

@@ -64,6 +64,11 @@ public final class Settings {
         Duration.ofMinutes(readPositiveLong(env, "jobs.local.timeout-minutes", 10, 10_000_000, onError)));
   }
 
+  /** Returns Clouddriver's limit of concurrent tasks. Releases without a limit get the default of later ones. */
+  public static int readMaxTaskThreads(Environment env, Consumer<String> onError) {
+    return (int) readPositiveLong(env, "clouddriver.operations.executor.max-threads", 500, Integer.MAX_VALUE, onError);
+  }
+
   private static Path optionalPath(Environment env, String name) {
     String value = env.getProperty(PREFIX + name, "");
     return value.isBlank() ? null : Path.of(value.trim());

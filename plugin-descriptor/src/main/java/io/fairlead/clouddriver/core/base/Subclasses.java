@@ -18,7 +18,12 @@ public final class Subclasses {
 
   /** Returns a proxy in which an interceptor handles the calls of one method. */
   public static Object around(Object target, String method, Interceptor interceptor) {
-    return create(target, call -> call.getMethod().getName().equals(method)
+    return aroundAll(target, method::equals, interceptor);
+  }
+
+  /** Returns a proxy in which an interceptor handles the calls of the methods whose names match. */
+  public static Object aroundAll(Object target, Predicate<String> names, Interceptor interceptor) {
+    return create(target, call -> names.test(call.getMethod().getName())
         ? interceptor.intercept(call.getArguments(), call::proceed) : call.proceed());
   }
 

@@ -8,7 +8,7 @@ import org.slf4j.LoggerFactory;
 
 /** Retries a call while the bridge restarts. */
 public final class BridgeRetry {
-  /** Waits as long as the bridge waits for a disconnected agent by default. */
+  /** Waits as long as the bridge waits for an agent to reconnect. */
   public static final BridgeRetry DEFAULT = new BridgeRetry(Duration.ofSeconds(15), Duration.ofMillis(250));
   public static final BridgeRetry NONE = new BridgeRetry(Duration.ZERO, Duration.ZERO);
   private static final Logger log = LoggerFactory.getLogger(BridgeRetry.class);

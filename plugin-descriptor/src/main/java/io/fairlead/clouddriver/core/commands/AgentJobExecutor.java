@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver.core.commands;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.MissingNode;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import com.netflix.spinnaker.clouddriver.jobs.JobExecutionException;
 import com.netflix.spinnaker.clouddriver.jobs.JobExecutor;
@@ -69,6 +70,7 @@ public final class AgentJobExecutor implements JobExecutor {
   private final Duration timeout;
   private final Duration idleTimeout;
   private final BridgeRetry taskRetry;
+  private final AgentWait agentWait;
   private final NamespaceLists namespaces;
   private final Function<String, String> findWriteRejection;
   private final RequestExtension extension;
@@ -83,8 +85,8 @@ public final class AgentJobExecutor implements JobExecutor {
    * heartbeats while a command runs.
    */
   public AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout) {
-    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT, account -> null,
-        (account, isReadOnly, request) -> {});
+    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT, new AgentWait(0, Duration.ZERO),
+        account -> null, (account, isReadOnly, request) -> {});
   }
 
   /**
@@ -92,7 +94,9 @@ public final class AgentJobExecutor implements JobExecutor {
    * findWriteRejection} returns why no command may change an account or a group, or null.
    */
   public AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout,
-      BridgeRetry taskRetry, Function<String, String> findWriteRejection, RequestExtension extension) {
+      BridgeRetry taskRetry, AgentWait agentWait, Function<String, String> findWriteRejection,
+      RequestExtension extension) {
+    this.agentWait = agentWait;
     this.findWriteRejection = findWriteRejection;
     this.extension = extension;
     this.taskRetry = taskRetry;
@@ -172,7 +176,8 @@ public final class AgentJobExecutor implements JobExecutor {
     }
     String rejection = isReadOnly(arguments) ? null : findWriteRejection.apply(account);
     if (rejection != null) {
-      return toJobResult(new CommandResult("", "error: " + rejection + "; nothing was changed\n", false), consumer);
+      String error = "error: " + rejection + "; this command was not started\n";
+      return toJobResult(new CommandResult("", error, false), consumer);
     }
     // A namespace list must not look up the user, because Fiat's own request for the accounts waits for it. A poll
     // caches the namespaces, so it needs more than their names.
@@ -185,10 +190,10 @@ public final class AgentJobExecutor implements JobExecutor {
   private <T> JobResult<T> runOnBridge(String account, List<String> arguments, JobRequest request,
       ReaderConsumer<T> consumer) {
     boolean readOnly = isReadOnly(arguments);
-    // Only the commands of a task wait for the bridge. Other commands block Deck, Orca's workers or startup.
-    boolean waits = TaskRepository.threadLocalTask.get() != null;
-    Command command = new Command(waits ? taskRetry : BridgeRetry.NONE);
-    T output = command.run(account, readOnly, () -> buildRequest(account, arguments, request), consumer);
+    Attempts<T> attempts = new Attempts<>(account, arguments, request, consumer);
+    attempts.run();
+    Command command = attempts.last;
+    T output = attempts.output;
     CommandScope.current().recordExit(account, arguments, command.exit);
     boolean success = command.succeeded();
     if (output == null) {
@@ -356,6 +361,44 @@ public final class AgentJobExecutor implements JobExecutor {
     }
   }
 
+  /** Sends a command until it starts, or until waiting no longer helps. */
+  private final class Attempts<T> {
+    private final String account;
+    private final List<String> arguments;
+    private final JobRequest request;
+    private final ReaderConsumer<T> consumer;
+    private Command last;
+    private T output;
+
+    Attempts(String account, List<String> arguments, JobRequest request, ReaderConsumer<T> consumer) {
+      this.account = account;
+      this.arguments = arguments;
+      this.request = request;
+      this.consumer = consumer;
+    }
+
+    void run() {
+      // Only the commands of a task wait. Other commands would block Deck, Orca's workers or startup.
+      if (TaskRepository.threadLocalTask.get() == null) {
+        send(BridgeRetry.NONE);
+        return;
+      }
+      String reason = agentWait.run(() -> send(taskRetry), timeout);
+      if (reason != null) {
+        last.failure = "account \"" + account + "\": the command no longer waits for the agent, because " + reason;
+      }
+    }
+
+    /** Sends the command once. Reports whether it did not start, and its agent is expected back. */
+    private boolean send(BridgeRetry retry) {
+      Map<String, Object> message = last == null ? null : last.message; // Standard input can be read only once.
+      last = new Command(retry);
+      output = last.run(account, isReadOnly(arguments),
+          () -> message != null ? message : buildRequest(account, arguments, request), consumer);
+      return last.exit.path("agentExpected").asBoolean();
+    }
+  }
+
   /** A running command. The stream's content is the command's standard output. */
   private final class Command extends InputStream {
     private final long deadline = System.nanoTime() + timeout.plus(GRACE_TIMEOUT).toNanos();
@@ -375,7 +418,7 @@ public final class AgentJobExecutor implements JobExecutor {
     private boolean killed;
     private boolean rejected;
     private String failure;
-    private JsonNode exit = BridgeClient.JSON.createObjectNode();
+    private JsonNode exit = MissingNode.getInstance();
 
     Command(BridgeRetry retry) {
       this.retry = retry;

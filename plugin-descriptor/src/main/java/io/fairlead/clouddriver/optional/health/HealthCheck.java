@@ -15,12 +15,17 @@ import java.util.function.LongSupplier;
 final class HealthCheck extends CommandScope {
   private final String account;
   private final LongSupplier holdMillis;
+  private final StageRead stageRead;
   /** The arguments of the checked command, or null if the read has not run such a command. */
   private List<String> command;
   private JsonNode health = MissingNode.getInstance();
 
-  /** {@code holdMillis} returns how long the bridge may still delay its response. */
-  public HealthCheck(String account, LongSupplier holdMillis) {
+  /**
+   * {@code holdMillis} returns how long the bridge may still delay its response. {@code stageRead} is the scope that
+   * this check replaces.
+   */
+  HealthCheck(String account, LongSupplier holdMillis, StageRead stageRead) {
+    this.stageRead = stageRead;
     this.account = account;
     this.holdMillis = holdMillis;
   }
@@ -49,6 +54,7 @@ final class HealthCheck extends CommandScope {
 
   @Override
   protected void recordExit(String commandAccount, List<String> arguments, JsonNode exit) {
+    stageRead.recordExit(commandAccount, arguments, exit);
     if (appliesTo(commandAccount, arguments)) {
       health = exit.path("health");
     }

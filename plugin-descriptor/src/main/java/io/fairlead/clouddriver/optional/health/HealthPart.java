@@ -4,12 +4,15 @@ import io.fairlead.clouddriver.core.Core;
 import io.fairlead.clouddriver.core.Part;
 import io.fairlead.clouddriver.core.PartContext;
 import io.fairlead.clouddriver.core.base.Clouddriver;
+import io.fairlead.clouddriver.core.base.HookGuard;
+import io.fairlead.clouddriver.core.base.Subclasses;
 import io.fairlead.clouddriver.optional.shared.CacheTables;
 import io.fairlead.clouddriver.optional.shared.HoldLimiter;
 import java.util.Set;
 import java.util.concurrent.ConcurrentSkipListSet;
+import org.springframework.util.ClassUtils;
 
-/** Connects this package to Clouddriver's ManifestController and JobController. */
+/** Connects this package to Clouddriver's ManifestController, JobController and PodController. */
 public final class HealthPart implements Part {
   private final PartContext context;
   private final Core core;
@@ -33,6 +36,29 @@ public final class HealthPart implements Part {
       createInterceptor().installForManifests(bean, new DeckStatus(this::findCachedApplication));
     } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {
       createInterceptor().installForJobs(bean);
+    }
+  }
+
+  @Override
+  public Object wrap(Object bean) {
+    try {
+      return wrapController(bean);
+    } catch (RuntimeException | LinkageError e) { // Health results still work, so the part has not failed.
+      core.selfCheck.addWarning("the plugin cannot extend " + bean.getClass().getName() + " (" + e.getClass().getName()
+          + "), so stages that only read do not wait for a disconnected agent");
+      return bean;
+    }
+  }
+
+  private static Object wrapController(Object bean) {
+    switch (ClassUtils.getUserClass(bean).getName()) { // Spring Security may already have wrapped a controller.
+      case Clouddriver.MANIFEST_CONTROLLER:
+      case Clouddriver.POD_CONTROLLER:
+        return Subclasses.aroundAll(bean, name -> true, HookGuard.protect(StageRead::retryWhileAgentIsExpected));
+      case Clouddriver.JOB_CONTROLLER:
+        return Subclasses.around(bean, "collectJob", HookGuard.protect(StageRead::collectJob));
+      default:
+        return bean;
     }
   }
 

@@ -142,8 +142,9 @@ public final class StatusInterceptor {
   private Object readStatus(String account, Callable<?> read, Dispatcher dispatcher, Updater updater,
       Duration finalWindow, boolean hasWarnings) throws InvocationTargetException {
     String executionId = RequestContext.executionId();
+    StageRead stageRead = StageRead.ofThread();
     try {
-      HealthCheck firstCheck = new HealthCheck(account, () -> 0);
+      HealthCheck firstCheck = new HealthCheck(account, () -> 0, stageRead);
       HealthCheck check = firstCheck;
       Object result = dispatcher.dispatch(() -> firstCheck.run(read));
       boolean pending = apply(updater, result, check, executionId);
@@ -153,7 +154,7 @@ public final class StatusInterceptor {
       for (Supplier<HoldLimiter.Hold> acquire : holds) {
         try (HoldLimiter.Hold hold = pending ? acquire.get() : null) {
           if (hold != null) {
-            check = new HealthCheck(account, hold::remainingMillis);
+            check = new HealthCheck(account, hold::remainingMillis, stageRead);
             result = check.run(read);
             pending = apply(updater, result, check, executionId);
           }

@@ -13,6 +13,9 @@ import java.util.stream.Collectors;
 /** The only fields of Orca's executions that the plugin parses. */
 final class Execution {
   private static final String RUNNING = "RUNNING";
+  /** The statuses of a stage that Orca has completed. */
+  private static final List<String> FINAL_STATUSES =
+      List.of("SUCCEEDED", "FAILED_CONTINUE", "TERMINAL", "CANCELED", "STOPPED", "SKIPPED");
 
   public String id, type, status, canceledBy;
   public boolean canceled;
@@ -20,6 +23,12 @@ final class Execution {
 
   boolean isRunning() {
     return RUNNING.equals(status) && !canceled;
+  }
+
+  /** Reports whether a stage will not continue. A paused stage has not ended. */
+  boolean hasEnded(String stageId) {
+    return canceled || stages.stream().filter(stage -> stageId.equals(stage.id))
+        .anyMatch(stage -> stage.status != null && FINAL_STATUSES.contains(stage.status));
   }
 
   /** Returns the protocol's {@code StageTimeline}, from which the bridge predicts the timeout of a stage. */

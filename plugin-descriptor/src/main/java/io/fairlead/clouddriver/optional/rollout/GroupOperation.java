@@ -114,10 +114,10 @@ final class GroupOperation implements AtomicOperation<Object> {
       return task;
     }
     try {
-      return fail(task, "nothing was changed; run the stage again");
+      return fail(task, "the rollout was not started; run the stage again");
     } catch (RuntimeException e) {
       return fail(new DefaultTask(task.getId(), START_PHASE, task.getStatus().getStatus()),
-          "nothing was changed, unless Clouddriver's read replica is minutes behind; run the stage again");
+          "the rollout was not started, unless Clouddriver's read replica is minutes behind; run the stage again");
     }
   }
 
@@ -297,8 +297,8 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   private IllegalStateException bridgeFailure(String reason, IOException cause) {
     return new IllegalStateException("group " + group + ": " + reason + (recorded || mayHaveStarted
-        ? "; some clusters may have been changed, see \"fairlead group show " + group + "\"" : "; nothing was changed"),
-            cause);
+        ? "; some clusters may have been changed, see \"fairlead group show " + group + "\""
+        : "; the rollout was not started"), cause);
   }
 
   private long ageMillis() {

@@ -38,6 +38,10 @@ final class OrcaClient {
     }
   }
 
+  Execution readExecution(String id, String user) throws IOException {
+    return readExecution(CALL_TIMEOUT, id, user);
+  }
+
   /** Returns the execution of a request that is waiting for the result. */
   Execution readExecutionQuickly(String id, String user) throws IOException {
     return readExecution(STATUS_TIMEOUT, id, user);
@@ -47,7 +51,7 @@ final class OrcaClient {
   Map<String, Object> readStage(JsonNode query) throws IOException {
     long start = System.nanoTime();
     String user = query.path("user").asText();
-    Execution execution = readExecution(CALL_TIMEOUT, query.path("executionId").asText(), user);
+    Execution execution = readExecution(query.path("executionId").asText(), user);
     Map<String, Object> report = new HashMap<>(Map.of("rolloutId", query.path("rolloutId").asText(),
         "executionStatus", truncate(execution.status), "canceled", execution.canceled,
         "canceledBy", truncate(execution.canceledBy)));

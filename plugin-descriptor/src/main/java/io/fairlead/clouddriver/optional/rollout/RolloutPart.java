@@ -40,6 +40,7 @@ public final class RolloutPart implements Part, Tasks {
     context.addService("fairleadTaskLeases", () -> leases);
     context.addService("fairleadStageReporter", () -> stages);
     core.allowGroupWrites(context::isWorking);
+    core.agentWait.stopIf(stages::hasCallerEnded);
   }
 
   private OrcaClient createOrcaClient() throws IOException {

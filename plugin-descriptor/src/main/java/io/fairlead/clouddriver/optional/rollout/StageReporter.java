@@ -141,6 +141,21 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
     return check.path("waiting").asBoolean() ? Status.WAITING : Status.UNKNOWN;
   }
 
+  /** Reports whether Orca confirms that the stage of this thread's task has ended, by a cancellation or a timeout. */
+  boolean hasCallerEnded() {
+    String[] ids = Objects.toString(RequestContext.executionId(), "").split(":");
+    if (ids.length != 3) {
+      return false;
+    }
+    try {
+      String user = RequestContext.headers().getOrDefault(RequestContext.USER, "");
+      return client().readExecution(ids[0], user).hasEnded(ids[1]);
+    } catch (Exception | LinkageError e) {
+      log.warn("Fairlead: cannot check whether the stage of a task that waits for an agent has ended: {}", describe(e));
+      return false;
+    }
+  }
+
   private void report(JsonNode stage) {
     String rollout = stage.path("rolloutId").asText();
     try {

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests which commands wait for the bridge. A command that waits by mistake runs into the timeout of the test. */
+/** Tests which commands wait for the bridge or an agent. One that waits by mistake runs into the timeout. */
 @Timeout(30)
 class BridgeRetryTest {
   static final FakeBridge.Responder SUCCESS = (request, out) -> FakeBridge.exit(out, "{}");
@@ -30,6 +30,7 @@ class BridgeRetryTest {
   @TempDir Path dir;
   FakeBridge bridge;
   BridgeRetry retry = new BridgeRetry(Duration.ofHours(1), Duration.ofMillis(1));
+  AgentWait agentWait = new AgentWait(1, Duration.ZERO);
   final Task task = new InMemoryTaskRepository().create("DEPLOY", "started");
 
   @BeforeEach
@@ -47,7 +48,7 @@ class BridgeRetryTest {
     TaskRepository.threadLocalTask.set(owner);
     try {
       return new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20),
-          BridgeClient.IDLE_TIMEOUT, retry, account -> null, (account, isReadOnly, request) -> {})
+          BridgeClient.IDLE_TIMEOUT, retry, agentWait, account -> null, (account, isReadOnly, request) -> {})
           .runJob(new JobRequest(List.of(("agent://a " + arguments).split(" "))));
     } finally {
       TaskRepository.threadLocalTask.remove();
@@ -76,6 +77,39 @@ class BridgeRetryTest {
         (bridge.requests.size() < 3 ? FakeBridge.error("unavailable") : SUCCESS).write(request, out);
     assertEquals(JobResult.Result.SUCCESS, run(task, "apply").getResult());
     assertEquals(3, bridge.requests.size());
+  }
+
+  /** Responds that the agent is expected back, until the bridge has received a number of requests. */
+  void expectAgentUntilRequest(int request) {
+    bridge.execute = (message, out) -> FakeBridge.exit(out,
+        bridge.requests.size() < request ? "{\"code\":1,\"killed\":true,\"agentExpected\":true}" : "{}");
+  }
+
+  @Test
+  void repeatsATasksCommandWhileItsAgentIsExpected() {
+    expectAgentUntilRequest(4);
+    assertEquals(JobResult.Result.SUCCESS, run(task, "apply").getResult());
+    assertEquals(4, bridge.requests.size());
+
+    expectAgentUntilRequest(6);
+    assertEquals(JobResult.Result.SUCCESS, run(task, "get pod web").getResult(), "the slot is free again");
+  }
+
+  @Test
+  void doesNotWaitForAnAgentOutsideTasksOrWithoutASlot() {
+    expectAgentUntilRequest(3);
+    assertEquals(JobResult.Result.FAILURE, run(null, "get pod web").getResult());
+    agentWait = new AgentWait(0, Duration.ZERO);
+    assertTrue(run(task, "apply").getError().contains("too many tasks"));
+    assertEquals(2, bridge.requests.size());
+  }
+
+  @Test
+  void doesNotSendACommandAfterItsStageHasEnded() {
+    expectAgentUntilRequest(3);
+    agentWait.stopIf(() -> bridge.requests.size() == 2);
+    assertTrue(run(task, "apply").getError().contains("its stage has ended"));
+    assertEquals(2, bridge.requests.size());
   }
 
   @Test

@@ -16,6 +16,7 @@ import com.netflix.spinnaker.clouddriver.requestqueue.RequestQueue;
 import io.fairlead.clouddriver.core.base.Proxies;
 import io.fairlead.clouddriver.core.base.RequestContext;
 import io.fairlead.clouddriver.core.base.SelfCheck;
+import io.fairlead.clouddriver.core.base.Subclasses;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.FakeBridge;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
@@ -161,6 +162,45 @@ class StatusInterceptorTest {
     bridge.execute = response(state, health);
     JsonNode events = readManifest("prod", "web").get("events");
     return events.findValuesAsText("reason") + " " + events.findValuesAsText("message");
+  }
+
+  static FakeBridge.Responder failure(String fields) {
+    return (request, out) -> FakeBridge.exit(out, ("{'code':1" + fields + "}").replace('\'', '"'));
+  }
+
+  @Test
+  void makesOrcaRepeatAReadOnlyWhileTheAgentIsExpected() throws Throwable {
+    Subclasses.Original swallowingRead = () -> {
+      try {
+        return readManifest("prod", "web");
+      } catch (ExecutionException e) {
+        return null;
+      }
+    };
+    bridge.execute = failure(",'killed':true,'agentExpected':true");
+    assertNull(StageRead.retryWhileAgentIsExpected(null, swallowingRead));
+
+    MDC.put(RequestContext.EXECUTION, "execution:stage:task");
+    for (Subclasses.Original read : List.of(swallowingRead, () -> kubectl("prod", "logs web"))) {
+      assertThrows(StageRead.AgentExpectedException.class, () -> StageRead.retryWhileAgentIsExpected(null, read));
+    }
+    bridge.execute = failure(",'killed':true");
+    assertNull(StageRead.retryWhileAgentIsExpected(null, swallowingRead));
+  }
+
+  @Test
+  void reportsAnUnknownJobToOrcaUnlessTheClusterHasResponded() throws Throwable {
+    Object[] arguments = {"app", "prod", "shop", "job web"};
+    bridge.execute = failure(",'killed':true");
+    assertThrows(IllegalStateException.class, () -> StageRead.collectJob(arguments, () -> readJob("prod")));
+
+    MDC.put(RequestContext.EXECUTION, "execution:stage:task");
+    JobStatus status = (JobStatus) StageRead.collectJob(arguments, () -> readJob("prod"));
+    assertEquals(List.of(JobState.Unknown, "web"), List.of(status.getJobState(), status.getName()));
+    bridge.execute = failure("");
+    assertThrows(IllegalStateException.class, () -> StageRead.collectJob(arguments, () -> readJob("prod")));
+    bridge.stop();
+    assertEquals(JobState.Unknown, ((JobStatus) StageRead.collectJob(arguments, () -> readJob("prod"))).getJobState());
   }
 
   @Test

@@ -20,6 +20,7 @@ import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.client.BridgeRetry;
 import io.fairlead.clouddriver.core.client.FakeBridge;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
+import io.fairlead.clouddriver.core.commands.AgentWait;
 import io.fairlead.clouddriver.core.commands.CommandResult;
 import io.fairlead.clouddriver.core.commands.TaskWarnings;
 import io.fairlead.clouddriver.optional.shared.FakeFiat;
@@ -71,7 +72,7 @@ class GroupOperationTest {
     bridge.execute = this::respondToRead;
     client = new BridgeClient(bridge.settings());
     executor = new AgentJobExecutor(null, client, Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT,
-        BridgeRetry.DEFAULT, account -> null,
+        BridgeRetry.DEFAULT, new AgentWait(0, Duration.ZERO), account -> null,
         (account, isReadOnly, request) -> request.put("access", userAccess.lookUp(account)));
     TaskRepository.threadLocalTask.set(task);
     MDC.put(RequestContext.USER, "ann");
@@ -477,7 +478,7 @@ class GroupOperationTest {
   @Test
   void failsWithoutRetryIfTheBridgeRejectsTheRollout() {
     bridge.rollouts.addAll(List.of(FakeBridge.error("unavailable"), FakeBridge.error("unimplemented")));
-    assertEquals("group fleet: the bridge rejected the request: no (unimplemented); nothing was changed",
+    assertEquals("group fleet: the bridge rejected the request: no (unimplemented); the rollout was not started",
         failureOf(this::deploy));
     assertEquals(2, rollouts().size());
   }
@@ -494,7 +495,7 @@ class GroupOperationTest {
   void failsWithoutRetryIfTheBridgeRejectsARead() {
     bridge.status = 401;
     String failure = failureOf(this::deploy);
-    assertTrue(failure.contains("HTTP 401") && failure.endsWith("; nothing was changed"), failure);
+    assertTrue(failure.contains("HTTP 401") && failure.endsWith("; the rollout was not started"), failure);
     assertEquals(1, bridge.requests.size());
   }
 
@@ -508,7 +509,7 @@ class GroupOperationTest {
       executor.runJob(new JobRequest(List.of("agent://fleet", "get", "replicas")));
       return kubectl("apply", "web");
     });
-    assertTrue(failure.contains("unauthenticated") && failure.endsWith("; nothing was changed"), failure);
+    assertTrue(failure.contains("unauthenticated") && failure.endsWith("; the rollout was not started"), failure);
     assertEquals(1, rollouts().size());
     assertEquals(List.of(": get replicas", "a: get replicas"), executed());
   }

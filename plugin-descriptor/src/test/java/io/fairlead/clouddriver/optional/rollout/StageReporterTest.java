@@ -130,6 +130,21 @@ class StageReporterTest {
     awaitCallerStatus(Stages.Status.STOPPED);
   }
 
+  @Test
+  void reportsThatACallerHasEndedOnlyIfOrcaConfirmsIt() {
+    MDC.put(RequestContext.USER, "ada");
+    MDC.put(RequestContext.EXECUTION, "e:s:3");
+    assertEquals(false, reporter.hasCallerEnded());
+    Map.of("'status':'RUNNING','stages':[{'id':'s','status':'RUNNING'},{'id':'t','status':'TERMINAL'}]", false,
+        "'status':'PAUSED','stages':[{'id':'s','status':'PAUSED'}]", false,
+        "'status':'RUNNING','stages':[{'id':'s','status':'FAILED_CONTINUE'}]", true,
+        "'status':'RUNNING','canceled':true,'stages':[{'id':'s','status':'RUNNING'}]", true)
+        .forEach((execution, hasEnded) -> {
+          responses.put("/pipelines/e", "{'id':'e'," + execution + "}");
+          assertEquals(hasEnded, reporter.hasCallerEnded(), execution);
+        });
+  }
+
   /** Retries, because the status is unknown if a call takes longer than its short timeout. */
   private void awaitCallerStatus(Stages.Status expected) throws InterruptedException {
     Stages.Status status = reporter.readCallerStatus();
