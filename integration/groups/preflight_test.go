@@ -29,7 +29,7 @@ func testMovedNodePort(t *testing.T, x terminal, name string) {
 
 	// The new Service holds the port that the rollback must restore.
 	rollBack := "group rollback " + name + " --yes"
-	x.expect(t, "", rollBack, 1, "already allocated", "delete the kept resources")
+	x.expect(t, "", rollBack, 1, "already allocated", "or remove the cause")
 	for n := range x.env.Clusters {
 		x.kubectl(t, n, "", "-n "+name+" delete service new")
 	}

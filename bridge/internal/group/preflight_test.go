@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -158,5 +159,45 @@ func TestSync_TriesInconclusiveDeployOnlyWithoutOtherApplications(t *testing.T) 
 
 		expectText(t, w.sync(t).Error, "")
 		w.expect(t, "service/n/new", "new new new new", nameField)
+	})
+}
+
+// allocateNodePorts makes the members reject a Service whose node port another Service has.
+func (w *fixture) allocateNodePorts() {
+	w.intercept = func(member string, op *linkv1.Operation) (outcome *linkv1.Outcome, _ string, _ error) {
+		if dryRun := op.GetRehearsal(); dryRun != nil {
+			op = dryRun.GetOperation()
+		}
+		request := string(kube.Manifests(op)) + string(op.GetPatch().GetPatch())
+		name := op.GetPatch().GetName()
+		if len(kube.Manifests(op)) > 0 {
+			name = fromJSON(request).Ref().Name
+		}
+		w.withLock(func() {
+			for _, o := range w.clusters[member].objects {
+				port := o.NestedObject("spec").StringField("nodePort")
+				if o.Ref().Name != name && strings.Contains(request, `"nodePort":"`+port) {
+					outcome = serverError("Invalid", portIsTaken)
+				}
+			}
+		})
+		return outcome, "", nil
+	}
+}
+
+func TestRollback_OfMovedNodePortSuggestsStepThatWorks(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.allocateNodePorts()
+		w.mustRollOut(t, deployStage(applyCommand(serviceWithPort("old", "30080"))))
+		w.mustRollOut(t, deployStage(applyCommand(serviceWithPort("old", "30081")),
+			applyCommand(serviceWithPort("new", "30080"))))
+
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "already allocated")
+		expectText(t, w.newestRollout(t).Rollback.NextStep("rollback"), "or remove the cause")
+
+		w.kubectl("*", inNamespace("delete service/new"))
+		w.rollBack(t, revert.RollbackOptions{})
+		w.expect(t, "service/n/old", "30080 30080 30080",
+			func(o kube.Object) any { return o.NestedObject("spec")["nodePort"] })
 	})
 }

@@ -47,6 +47,9 @@ func (r *Report) NextStep(command string) string {
 
 func (r *Report) retryAdvice(command string) string {
 	retry := `to retry, run "` + command + `"`
+	if slices.ContainsFunc(r.Members, MemberResult.wasRejected) {
+		retry = "a cluster rejects the previous state; deploy the version that you want, or remove the cause; " + retry
+	}
 	if r.hasNewerChange() {
 		retry = `a rollback never overwrites a newer change; either deploy the version that you want, ` +
 			`or undo that change and run "` + command + `"`
@@ -72,6 +75,13 @@ func (r *Report) retryAdvice(command string) string {
 
 func (m MemberResult) needsDeploy() bool {
 	return slices.ContainsFunc(m.Objects, func(o ObjectResult) bool { return o.NeedsDeploy })
+}
+
+// wasRejected reports whether the API server or a webhook has found an object invalid, which a retry does not change.
+func (m MemberResult) wasRejected() bool {
+	return slices.ContainsFunc(m.Objects, func(o ObjectResult) bool {
+		return o.State == Failed && (o.ReasonCode == "Invalid" || o.ReasonCode == "BadRequest")
+	})
 }
 
 // hasNewerChange reports whether the first problem of any member is a skip. Later skips may follow from a failure.
