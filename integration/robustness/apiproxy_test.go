@@ -34,6 +34,7 @@ type apiProxy struct {
 	losesResponses atomic.Bool
 	// pendingWrites counts the writes that the API server has not answered yet.
 	pendingWrites atomic.Int32
+	logs          endlessLogs
 
 	mu     sync.Mutex
 	holds  []*hold
@@ -68,6 +69,8 @@ func (p *apiProxy) serve(w http.ResponseWriter, r *http.Request, next http.Handl
 	switch {
 	case r.URL.Query().Has("watch"):
 		p.serveWatch(w, r, next)
+	case strings.HasSuffix(r.URL.Path, "/log"):
+		p.logs.ServeHTTP(w, r)
 	case r.Method == http.MethodGet, strings.Contains(r.URL.Path, "selfsubject"):
 		next.ServeHTTP(w, r)
 	default:

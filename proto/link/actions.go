@@ -226,6 +226,8 @@ type Note struct {
 	IsLoss bool
 	// IsWaiting is true if a NoteRefused is for an account that only waits for its handover.
 	IsWaiting bool
+	// PendingTypes is set only if What is NoteProgress.
+	PendingTypes []string
 }
 
 // NoteKind is the type of event that a Note reports. Both Agent and Bridge emit each kind, unless stated otherwise.
@@ -271,6 +273,8 @@ const (
 	NoteRemembered
 	// NoteDraining means that the session no longer accepts new operations.
 	NoteDraining
+	// NoteProgress reports the types that the agent is still listing or comparing. Only Bridge emits it.
+	NoteProgress
 )
 
 // String returns the name of the kind as it appears in logs.
@@ -292,6 +296,7 @@ func (k NoteKind) String() string {
 		NoteChecked:    "checked",
 		NoteRemembered: "remembered",
 		NoteDraining:   "draining",
+		NoteProgress:   "progress",
 	}
 	if k > 0 && int(k) < len(names) {
 		return names[k]

@@ -56,6 +56,7 @@ type agentAccount struct {
 	// lists the row groups that are in sync because they are empty on both sides, until the bridge is notified.
 	syncStatusPending     bool
 	unreportedEmptyGroups []*linkv1.Group
+	progress              syncProgress
 
 	phase attachPhase
 	// epoch is the last epoch that this process received for the account. canResumeAttach is true if the outbox holds
@@ -279,6 +280,8 @@ func (acc *agentAccount) setWatchedTypes(a *Agent, types []string) {
 		acc.watchedTypes[t] = true
 	}
 	acc.scheduleCompleteGroups(a)
+	acc.progress.hasLostType = true
+	acc.reportProgress(a)
 }
 
 func (acc *agentAccount) markTypeSynced(a *Agent, typ string) {
@@ -300,6 +303,7 @@ func (acc *agentAccount) markTypeUnsynced(a *Agent, typ string) {
 	}
 	delete(acc.syncedTypes, typ)
 	delete(acc.partlySyncedTypes, typ)
+	acc.progress.hasLostType = true
 	// The type is being relisted, so it can no longer be assumed to be empty.
 	delete(acc.droppedTypes, typ)
 	for _, g := range acc.groupList {
@@ -370,6 +374,7 @@ func (acc *agentAccount) disconnect() {
 	// This also ends standby, because the next bridge may attach the account to this agent.
 	acc.markWaitingForAttach()
 	acc.highestSessionEpoch, acc.syncStatusPending, acc.unreportedEmptyGroups = 0, false, nil
+	acc.progress = syncProgress{}
 }
 
 // markWaitingForAttach moves the account to phaseWaitingForAttach, in which changes are buffered for the next attach.
@@ -451,6 +456,8 @@ func (acc *agentAccount) markAttached(a *Agent, epoch uint64, continues bool) {
 	if acc.sendIncompleteLogicalTypes {
 		acc.resendIncompleteLogicalTypes(a)
 	}
+	acc.progress = syncProgress{}
+	acc.reportProgress(a)
 }
 
 // buildSyncStatus returns the frame that reports which row groups are in sync. The frame lists the row groups that were
@@ -494,6 +501,7 @@ func (acc *agentAccount) tick(a *Agent) {
 		acc.emitPendingPolicy(a)
 	}
 	acc.checkLogicalTypesDeadline(a)
+	acc.reportProgress(a)
 	anyDue := false
 	for _, g := range acc.groupList {
 		if g.reliesOnAudits && acc.phase != phaseAttached {

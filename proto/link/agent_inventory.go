@@ -103,6 +103,7 @@ func (acc *agentAccount) fillDigestFrame(a *Agent, frame *linkv1.InventoryUp) bo
 			g.confirmedInSync, g.mayHaveStoredRows, g.caughtUp = true, true, true
 			acc.unreportedEmptyGroups = append(acc.unreportedEmptyGroups, g.protoGroup)
 			a.session.syncStatusPending = true
+			acc.reportCompletion(a)
 			continue
 		}
 		frame.Step = &linkv1.InventoryUp_Digest{Digest: digest}

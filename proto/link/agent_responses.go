@@ -122,6 +122,7 @@ func (acc *agentAccount) handleDigestResult(a *Agent, v *linkv1.Verdict) {
 		acc.requestCatchUp(a, g)
 	}
 	a.emit(note)
+	acc.reportCompletion(a)
 	a.scheduleSend(acc)
 }
 

@@ -324,7 +324,13 @@ func (a *Agent) NextSession() *linkv1.SessionUp {
 
 func (a *Agent) nextSyncStatusFrame() *linkv1.SessionUp {
 	for _, acc := range a.accountList {
-		if acc.syncStatusPending || len(acc.unreportedEmptyGroups) > 0 {
+		// After a resumed attach, the pending types come first, because the earlier results alone can look complete.
+		// Otherwise they come last, because they can announce that all results are known.
+		hasEmptyGroups := len(acc.unreportedEmptyGroups) > 0
+		if acc.progress.isUnsent && (acc.syncStatusPending || !hasEmptyGroups) {
+			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_SyncProgress{SyncProgress: acc.buildProgress()}}
+		}
+		if acc.syncStatusPending || hasEmptyGroups {
 			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Compared{Compared: acc.buildSyncStatus()}}
 		}
 	}

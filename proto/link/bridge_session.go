@@ -38,6 +38,8 @@ func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
 		b.receiveClusterInfo(f.Facts)
 	case *linkv1.SessionUp_Compared:
 		b.receiveSyncStatus(f.Compared)
+	case *linkv1.SessionUp_SyncProgress:
+		b.receiveProgress(f.SyncProgress)
 	case *linkv1.SessionUp_Relisted:
 		b.receiveRelisted(f.Relisted)
 	case *linkv1.SessionUp_HandoverCheckResult:

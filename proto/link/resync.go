@@ -182,6 +182,15 @@ func (b *Bridge) receiveSyncStatus(f *linkv1.Compared) {
 	}
 }
 
+// receiveProgress passes on the types that the agent is still listing or comparing.
+func (b *Bridge) receiveProgress(f *linkv1.SyncProgress) {
+	if !b.accounts[f.GetAccount()].isAttachedAt(f.GetEpoch()) {
+		b.emit(Note{What: NoteDiscarded, Account: f.GetAccount(), Epoch: f.GetEpoch()})
+		return
+	}
+	b.emit(Note{What: NoteProgress, Account: f.GetAccount(), Epoch: f.GetEpoch(), PendingTypes: f.GetPendingTypes()})
+}
+
 // Recheck starts an immediate comparison of the account's rows of one type, and of the links from and to that type. An
 // empty typ selects all row groups. Each comparison ends with NoteChecked, unless the account is detached first.
 // Recheck returns the groups, or nil if the account is not attached.

@@ -22,7 +22,7 @@ func (n *agentNode) sendAll(once bool) string {
 	var list []string
 	for c := n.session; c != nil && n.session == c && !(once && len(list) > 0); {
 		if f := n.core.NextSession(); f != nil {
-			list = append(list, sessionUpText(f))
+			list = appendSessionUp(list, f)
 			if !c.cutUp {
 				c.sessionUp = append(c.sessionUp, f)
 			}
@@ -105,7 +105,7 @@ func (b *bridgeNode) receiveAll() string {
 		for moved := true; moved && !c.bridgeClosed; {
 			switch {
 			case len(c.sessionUp) > 0:
-				list = append(list, sessionUpText(c.sessionUp[0]))
+				list = appendSessionUp(list, c.sessionUp[0])
 				c.deliverSessionUp()
 			case len(c.inventoryUp) > 0:
 				list = append(list, inventoryUpText(c.inventoryUp[0]))
@@ -125,6 +125,14 @@ func (b *bridgeNode) receiveAll() string {
 		}
 	}
 	return joinOrNothing(list)
+}
+
+// appendSessionUp omits progress reports, which do not affect the steps of a script.
+func appendSessionUp(list []string, f *linkv1.SessionUp) []string {
+	if f.GetSyncProgress() != nil {
+		return list
+	}
+	return append(list, sessionUpText(f))
 }
 
 func sessionUpText(f *linkv1.SessionUp) string {

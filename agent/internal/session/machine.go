@@ -160,7 +160,8 @@ func (s *Session) handleEvent(n link.Note) {
 		log.Debug("cache is in sync", "type", n.Group.GetType(), "links_to", n.Group.GetRelType())
 	case link.NoteDraining:
 		log.Info("draining", "reason", n.Reason)
-	case link.NoteWithdrawn, link.NoteSwept, link.NoteDiscarded, link.NoteChecked, link.NoteRemembered:
+	case link.NoteWithdrawn, link.NoteSwept, link.NoteDiscarded, link.NoteChecked, link.NoteRemembered,
+		link.NoteProgress:
 		// The agent ignores these events. Only the bridge logs them.
 	}
 }

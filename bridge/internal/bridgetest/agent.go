@@ -101,6 +101,9 @@ func (b *Bridge) ConnectAgentWithToken(token string, hello *linkv1.Hello) *Agent
 			if err != nil {
 				return
 			}
+			if attached := frame.GetAttached(); attached != nil {
+				a.reportSynced(attached)
+			}
 			select {
 			case a.frames <- frame:
 			case <-ctx.Done():
@@ -117,6 +120,13 @@ func (b *Bridge) ConnectAgentWithToken(token string, hello *linkv1.Hello) *Agent
 		}
 	})
 	return a
+}
+
+// reportSynced reports that an account has no pending kinds.
+func (a *Agent) reportSynced(attached *linkv1.Attached) {
+	progress := &linkv1.SyncProgress{Account: attached.GetAccount(), Epoch: attached.GetEpoch()}
+	// After an error, the session has ended, which the next Recv reports.
+	_ = a.send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_SyncProgress{SyncProgress: progress}})
 }
 
 // Disconnect ends the agent's session.

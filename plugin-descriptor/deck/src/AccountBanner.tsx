@@ -43,9 +43,11 @@ export function AccountBanner({ application }: { application: Application }) {
           {view && receivedAt && ` Last checked ${formatTime(receivedAt)}.`}
         </Note>
       )}
-      {stale.map((set) => (
-        <StaleNote key={set[0].staleCode} notices={set} />
-      ))}
+      {stale.map((set) => {
+        const { staleCode } = set[0];
+        const CacheNote = staleCode === 'KindsPending' ? SyncNote : StaleNote;
+        return <CacheNote key={staleCode} notices={set} />;
+      })}
       {view?.behindUnknown && (
         <Note>
           <b>Release status unknown.</b> Fairlead cannot check whether a cluster has missed a release.
@@ -86,6 +88,15 @@ function BehindNote({ group, accounts, resources, omittedResources }: Behind) {
         {omittedResources > 0 && ` and ${omittedResources} more`}. Run the pipeline again, or see{' '}
         <span className="fl-name">fairlead group status {group}</span>
       </p>
+    </Note>
+  );
+}
+
+function SyncNote({ notices }: { notices: NonEmpty<Notice> }) {
+  return (
+    <Note tone="active">
+      <b>Syncing</b> <Names names={notices.map((n) => n.account)} />
+      <p>Some resources may be missing or outdated until the cache is complete. Deployments work.</p>
     </Note>
   );
 }

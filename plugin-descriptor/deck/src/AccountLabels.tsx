@@ -19,7 +19,11 @@ export function publishLabels(accounts?: View<'accounts'>, members?: View<'accou
   const add = (account: string, label: Label) =>
     labelsByAccount.set(account, [...(labelsByAccount.get(account) ?? []), label]);
   for (const { account, staleCode } of accounts?.notices ?? []) {
-    if (staleCode) add(account, { text: 'Stale', tone: 'warn', title: `${staleCode}: this is the last known state.` });
+    if (staleCode === 'KindsPending') {
+      add(account, { text: 'Syncing', tone: 'warn', title: 'The cache is not complete yet.' });
+    } else if (staleCode) {
+      add(account, { text: 'Stale', tone: 'warn', title: `${staleCode}: this is the last known state.` });
+    }
   }
   for (const account of new Set(accounts?.behind.flatMap((b) => b.accounts))) {
     add(account, { text: 'Behind', tone: 'warn', title: 'This cluster is behind a release of the application.' });

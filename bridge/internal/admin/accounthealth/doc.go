@@ -43,6 +43,13 @@
 // A finding has two check names and two texts, because an account's own view names the condition, such as agent-away,
 // and a list names the check that covers all accounts, such as accounts-work.
 //
+// # Syncing
+//
+// A connected account is healthy only if its cache is known to be complete (sync.go). The agent reports the kinds that
+// it should watch but has not listed or compared. The bridge that caches the account adds those whose rows differ, and
+// stores the list in the account's facts, where every bridge and view finds it. Until the list is known and empty, the
+// account is "syncing", which is no problem and raises no alert.
+//
 // # Routine reconnects
 //
 // At agents.maximumAge, an agent closes its session and waits a random time of up to 5 seconds. Another bridge sees the

@@ -115,6 +115,9 @@ func (r *Result) health() Health {
 		if r.Freeze != nil {
 			return Frozen
 		}
+		if !r.syncStatus().isComplete() {
+			return Syncing
+		}
 		return Healthy
 	case StatePaused:
 		if r.Problem.source == sourceNone || r.Problem.source == sourceArmory {

@@ -30,7 +30,10 @@ func evaluate(conditions ...condition) *Result {
 	return new(Evaluate(o))
 }
 
-func connected(o *Observation) { o.Registered = &accounts.Account{OtherBridges: []string{"other"}} }
+func connected(o *Observation) {
+	o.Registered = &accounts.Account{OtherBridges: []string{"other"}}
+	o.KindsLive = []string{"pod"}
+}
 
 func goneFor(d time.Duration) condition {
 	return func(o *Observation) {
@@ -273,7 +276,7 @@ func everyResult(yield func(Result) bool) {
 }
 
 func TestEvaluate_KeepsInvariantsInEveryCombination(t *testing.T) {
-	releasedHealth := []string{"disconnected", "degraded", "paused", "frozen", "reconnecting", "healthy"}
+	releasedHealth := []string{"disconnected", "degraded", "paused", "frozen", "reconnecting", "syncing", "healthy"}
 	for r := range everyResult {
 		findings, message := r.Findings(), r.ToProto()
 		isFault := func(f Finding) bool { return f.Level == problem.Fault }

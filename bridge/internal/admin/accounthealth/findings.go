@@ -59,7 +59,7 @@ func (r *Result) Findings() []Finding {
 		findings = addFailedCheck(findings, failed)
 	}
 	return slices.Concat(findings, r.pollFindings(), r.pauseFindings(), r.freezeFindings(), r.listWarnings(),
-		r.pendingKindFindings())
+		r.syncFindings())
 }
 
 // addFailedCheck adds the result of a check. An agent also reports some of these as its problem, for older bridges.

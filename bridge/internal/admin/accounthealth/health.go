@@ -17,9 +17,9 @@ const NoAccountsAdvice = `if you just installed an agent, wait for the agent to 
 type Health string
 
 // These are the values of Health. If several apply to an account, the order of precedence is Returning, Waiting,
-// Disconnected, Degraded, Reconnecting, Paused and Frozen.
+// Disconnected, Degraded, Reconnecting, Paused, Frozen and Syncing.
 const (
-	// Healthy means that an agent serves the account and reports no problem.
+	// Healthy means that an agent serves the account and reports no problem, and that no kind is pending.
 	Healthy Health = "healthy"
 	// Degraded means that the account has a problem other than a missing agent, such as rejected credentials.
 	Degraded Health = "degraded"
@@ -32,6 +32,8 @@ const (
 	Paused Health = "paused"
 	// Frozen means that the account works, but a freeze rejects changes.
 	Frozen Health = "frozen"
+	// Syncing means that operations work, but that the cache is not known to be complete. Every agent starts like this.
+	Syncing Health = "syncing"
 	// Waiting and Returning are the health of the states with those names.
 	Waiting   = Health(StateWaiting)
 	Returning = Health(StateReturning)
@@ -39,7 +41,7 @@ const (
 
 // All returns every value, the most severe first.
 func All() []Health {
-	return []Health{Disconnected, Degraded, Paused, Frozen, Returning, Waiting, Reconnecting, Healthy}
+	return []Health{Disconnected, Degraded, Paused, Frozen, Returning, Waiting, Reconnecting, Syncing, Healthy}
 }
 
 // String returns the name to display, such as "Healthy".

@@ -1,7 +1,6 @@
 package accounthealth
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -55,22 +54,6 @@ func (o *Observation) setKinds(a *adminv1.Account) {
 		a.KindsPending = slices.Sorted(slices.Values(slices.Concat(a.KindsLive, a.KindsPending)))
 		a.KindsLive = nil
 	}
-}
-
-func (r *Result) pendingKindFindings() []Finding {
-	if r.State != StateConnected || len(r.KindsPending) == 0 {
-		return nil
-	}
-	a := &adminv1.Account{}
-	r.setKinds(a)
-	if len(a.KindsPending) == 0 || slices.ContainsFunc(a.ListFailures, affectsAllResources) {
-		return nil
-	}
-	return []Finding{r.newWarning("kinds-pending", reasoncode.KindsPending,
-		fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", len(a.KindsPending), KindCount(a),
-			strings.Join(a.KindsPending, ", ")),
-		"the initial sync can take a few minutes. If it does not finish, run "+r.quoteCommand("resync")+
-			" to see which kinds differ, and check the agent's /watches endpoint for failed watches")}
 }
 
 // listFaults returns a finding for each cause of the list failures that the main problem summarizes. These findings

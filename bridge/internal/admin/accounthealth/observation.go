@@ -51,7 +51,7 @@ type Details struct {
 	RepairPendingSince time.Time
 	Poll               polls.AccountProblem
 	Freeze             *adminv1.Freeze
-	// KindsLive and KindsPending are the kinds whose rows do and do not match the agent's records.
+	// KindsLive and KindsPending come from the session that caches the account. Both are empty if it was not asked.
 	KindsLive, KindsPending []string
 	// Retention is how long the account may be disconnected before it is removed, or zero.
 	Retention time.Duration

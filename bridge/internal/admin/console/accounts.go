@@ -163,7 +163,8 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 func healthFilters() []string {
 	return []string{string(accounthealth.Disconnected), string(accounthealth.Degraded), unhealthyApplicationsState,
 		partlyCachedState, string(accounthealth.Paused), string(accounthealth.Frozen), string(accounthealth.Returning),
-		string(accounthealth.Waiting), string(accounthealth.Reconnecting), string(accounthealth.Healthy)}
+		string(accounthealth.Waiting), string(accounthealth.Reconnecting), string(accounthealth.Syncing),
+		string(accounthealth.Healthy)}
 }
 
 // ownHealth returns the value of healthFilters for an account's agent and cache, without regard to its applications.

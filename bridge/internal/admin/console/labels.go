@@ -181,7 +181,8 @@ func healthColor(h accounthealth.Health) string {
 
 // isRoutine reports whether a health value is a normal step that needs no attention, although it is not Healthy.
 func isRoutine(h accounthealth.Health) bool {
-	return h == accounthealth.Reconnecting || h == accounthealth.Waiting || h == accounthealth.Returning
+	return slices.Contains([]accounthealth.Health{accounthealth.Reconnecting, accounthealth.Syncing,
+		accounthealth.Waiting, accounthealth.Returning}, h)
 }
 
 // healthChangedAt returns when an account entered its current health state. It returns nil for a freeze or an unhealthy

@@ -44,7 +44,7 @@ a bridge restart. Press Ctrl-C to stop it.`,
 	}
 	flags := list.Flags()
 	flags.StringSliceVar(&states, "state", nil, "filter by health (healthy, degraded, disconnected, reconnecting, "+
-		"paused, frozen, waiting, returning) or by the state field of the JSON output")
+		"syncing, paused, frozen, waiting, returning) or by the state field of the JSON output")
 	flags.StringVarP(&selector, "selector", "l", "", "filter by a Kubernetes label selector, such as env=prod,tier!=edge")
 	flags.BoolVarP(&watch, "watch", "w", false, "keep running and print accounts when they change")
 	return cmdutil.WithNameOutput(list)
@@ -147,6 +147,9 @@ func unhealthyReason(a *adminv1.Account) string {
 	case "returning":
 		return "moving back to the built-in Kubernetes provider"
 	case "connected":
+		if accounthealth.ForAccount(a) == accounthealth.Syncing {
+			reasons = append(reasons, accounthealth.SyncReason(a))
+		}
 	case "stale":
 		if accounthealth.IsReconnecting(a) {
 			reasons = append(reasons, "waiting for the agent to reconnect")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
@@ -136,12 +137,9 @@ func notReadyReason(a *adminv1.Account) string {
 		return "is " + connectionLabel(a)
 	case a.GetPolling() && a.GetServerVersion() == "":
 		return "is connected, but its agent has not reached the API server yet"
-	case a.GetPolling():
-		return ""
-	case len(a.GetKindsPending()) > 0:
-		return "is not fully cached yet; pending kinds: " + output.OneLine(output.TruncateList(a.GetKindsPending()))
-	case len(a.GetKindsLive()) == 0:
-		return "is not fully cached yet"
+	}
+	if reason := accounthealth.SyncReason(a); reason != "" {
+		return "is " + output.OneLine(reason)
 	}
 	return ""
 }

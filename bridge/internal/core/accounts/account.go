@@ -26,6 +26,8 @@ type Account struct {
 	OtherBridges []string
 	// IsReconnecting is true if the account has no session, but had one within ReconnectTimeout.
 	IsReconnecting bool
+	// IsPolled is true if Clouddriver fills the cache itself, so that the agent watches no kinds.
+	IsPolled bool
 }
 
 // CacheFields returns the setting of the agent that last reported the cluster. isKnown is false if no agent has.

@@ -24,12 +24,27 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	})
 }
 
+// SetPendingKinds stores the kinds that are not live yet. It calls latest for each attempt, so that no write is
+// outdated, and stores nothing if latest returns nil.
+func (r *Registry) SetPendingKinds(ctx context.Context, name string, latest func() *linkv1.PendingKinds) error {
+	_, err := r.editFacts(ctx, name, func(facts *linkv1.Facts) {
+		if kinds := latest(); kinds != nil {
+			facts.PendingKinds = kinds
+		}
+	})
+	return err
+}
+
 // mergeFacts returns an agent's report with the stored values that the agent does not know.
 func mergeFacts(stored, reported *linkv1.Facts) *linkv1.Facts {
 	merged := proto.CloneOf(reported)
 	merged.Access = accessreport.Merge(stored.GetAccess(), reported.GetAccess())
 	merged.ShortSessions = stored.GetShortSessions()
 	merged.BlockedChange = stored.GetBlockedChange()
+	merged.PendingKinds = nil
+	if stored.GetCacheFields() == reported.GetCacheFields() { // Otherwise, every row must be replaced.
+		merged.PendingKinds = stored.GetPendingKinds()
+	}
 	if isExplainedByOutage(merged.GetBlockedChange(), merged) {
 		merged.BlockedChange = nil
 	}

@@ -38,7 +38,7 @@ func (b twoBridges) expect(want string) {
 		account, _ := r.Get("prod")
 		account.OtherBridges = []string{"first"}
 		result := accounthealth.Evaluate(accounthealth.Observation{Name: "prod", Registered: &account,
-			Now: time.Now().Add(24 * time.Hour)})
+			Now: time.Now().Add(24 * time.Hour), Details: accounthealth.Details{KindsLive: []string{"pod"}}})
 		findings := result.Findings()
 		got := ""
 		for _, f := range findings {

@@ -20,6 +20,7 @@ func (r *Registry) accountWithSessions(a *accountEntry) Account {
 	}
 	slices.Sort(bridges)
 	view := a.Account
+	view.IsPolled = r.opts.Polling
 	if len(starts) > 0 {
 		view.ConnectedSince = time.UnixMilli(slices.Min(starts))
 	}

@@ -23,8 +23,14 @@ type accountState struct {
 	takeoverEpoch uint64
 	accessReport  encodedAccessReport
 	// health is what the agent last reported, or nil.
-	health    *reportedHealth
+	health *reportedHealth
+	// rowGroups is nil while the state of the cache is unknown.
 	rowGroups rowGroupStates
+	// reportedKinds has the types that the agent reports as pending in this attach, if hasReportedKinds is true.
+	reportedKinds    []string
+	hasReportedKinds bool
+	// isStoringKinds is true while a write of the pending kinds is queued or running.
+	isStoringKinds bool
 }
 
 // accountStates holds the accounts that a session serves or has attached, by name.
@@ -46,14 +52,14 @@ func (s accountStates) ensure(account string) *accountState {
 	return s[account]
 }
 
-// withdraw clears an account's state, except for the results of earlier attaches.
+// withdraw clears an account's state, except for whether it was attached.
 func (s accountStates) withdraw(account string) {
 	previous := s.get(account)
 	if !previous.wasAttached {
 		delete(s, account)
 		return
 	}
-	s[account] = &accountState{wasAttached: true, rowGroups: previous.rowGroups}
+	s[account] = &accountState{wasAttached: true}
 }
 
 // listAccepted returns the sorted names of the accepted accounts.

@@ -124,12 +124,15 @@ func (a *actionRunner) startAction(action link.Action) {
 
 // handleEvent handles the events that session.applyEvent queues as actions.
 func (a *actionRunner) handleEvent(n link.Note) {
-	if n.What == link.NoteAgreed {
+	switch n.What {
+	case link.NoteAgreed:
 		a.runAsync(func(ctx context.Context) { a.deletePolledRows(ctx, n) })
-		return
+	case link.NoteProgress:
+		a.runAsync(func(ctx context.Context) { a.storeKinds(ctx, n.Account) })
+	default:
+		// This must precede the next Attach action, which acquires the account again. The notifier has no such order.
+		a.session.giveUpCaching(n.Account)
 	}
-	// This must precede the next Attach action, which acquires the account again. The notifier has no such order.
-	a.session.giveUpCaching(n.Account)
 }
 
 func (a *actionRunner) cache() Cache { return a.session.service.cfg.Cache }
@@ -246,6 +249,7 @@ func (a *actionRunner) saveClusterInfo(ctx context.Context, account string) {
 			return
 		}
 	}
+	a.session.updateStateMachine(func(time.Time) { a.session.reconcileKinds(account, false) })
 }
 
 // deletePolledRows deletes the rows that Clouddriver wrote while it polled the cluster itself, before the account had

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"time"
 	"unique"
 
@@ -66,6 +67,7 @@ func (sess *session) nextInventoryFrame() (frame *linkv1.InventoryDown) {
 
 // dispatchActions moves the state machine's actions to their queues. The caller holds the session lock.
 func (sess *session) dispatchActions() {
+	var accountsWithNewKinds []string
 	for action := sess.stateMachine.NextAction(); action != nil; action = sess.stateMachine.NextAction() {
 		switch act := action.(type) {
 		case link.Hangup:
@@ -73,6 +75,9 @@ func (sess *session) dispatchActions() {
 			sess.pendingActions, sess.hangup = nil, &act
 		case link.Note:
 			sess.applyEvent(act)
+			if affectsKinds(act) {
+				accountsWithNewKinds = append(accountsWithNewKinds, act.Account)
+			}
 		case link.RelistDone:
 			sess.resyncs.Continue(time.Now(), sess.stateMachine, act.Response)
 		case link.HandoverCheckDone:
@@ -87,6 +92,19 @@ func (sess *session) dispatchActions() {
 		default:
 			sess.pendingActions = append(sess.pendingActions, action)
 		}
+	}
+	// This comes last, because one frame can report many row groups.
+	for _, account := range slices.Compact(accountsWithNewKinds) {
+		sess.reconcileKinds(account, false)
+	}
+}
+
+func affectsKinds(n link.Note) bool {
+	switch n.What {
+	case link.NoteAttached, link.NoteRemembered, link.NoteAgreed, link.NoteDiffers, link.NoteProgress:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -109,7 +127,9 @@ func (sess *session) applyEvent(n link.Note) {
 		sess.accounts.withdraw(n.Account)
 		sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call giveUpCaching.
 	case link.NoteAttached:
-		sess.accounts.ensure(n.Account).rowGroups = nil
+		state := sess.accounts.ensure(n.Account)
+		state.rowGroups = rowGroupStates{}
+		state.reportedKinds, state.hasReportedKinds = nil, false
 		sess.markAttached(n)
 		sess.restoreListFailures(n.Account)
 		sess.restoreAccessReport(n.Account)
@@ -126,6 +146,9 @@ func (sess *session) applyEvent(n link.Note) {
 	case link.NoteDraining:
 		sess.draining = true
 	case link.NoteChecked:
+		return
+	case link.NoteProgress:
+		sess.accounts.ensure(n.Account).setReportedKinds(n.PendingTypes)
 		return
 	case link.NoteRemembered:
 		sess.setRowGroupInSync(n.Account, n.Group, n.Agreed)

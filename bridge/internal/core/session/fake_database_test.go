@@ -212,6 +212,8 @@ func (d *fakeDatabase) PopulatedGroups(context.Context) (map[cats.Group]bool, er
 	return populated, nil
 }
 
+func (d *fakeDatabase) FilterCachedTypes(_ string, types []string) []string { return types }
+
 func (d *fakeDatabase) TakeRelocatedTypes() map[cats.Type]bool { return nil }
 
 // FindEditedGroups takes as long as the default of cache.verifyRowsPerSecond requires.

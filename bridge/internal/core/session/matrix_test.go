@@ -129,6 +129,11 @@ var rejectionCases = []rejectionCase{
 				Frame: &linkv1.SessionUp_Compared{Compared: &linkv1.Compared{Account: "yours",
 					Epoch: f.victimEpoch, Agreed: []*linkv1.Group{{Type: "pod"}}}}})
 		}},
+	{message: "SessionUp.sync_progress", name: "SyncProgress of another's account", outcome: "dropped",
+		wantMetricLabel: "inventory", wantLog: "does not serve this account", run: func(_ *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_SyncProgress{
+				SyncProgress: &linkv1.SyncProgress{Account: "yours", Epoch: f.victimEpoch}}})
+		}},
 	{message: "SessionUp.assigned", name: "Assigned, a word about a dynamic account that the agent was not given",
 		outcome: "dropped", run: func(_ *testing.T, f *authzFixture) {
 			f.attacker.mustSend(&linkv1.SessionUp{

@@ -162,15 +162,18 @@ func testResumeRestoresSyncState(t *testing.T, d *storetest.DB) {
 		t.Fatalf("%v does not continue", at)
 	}
 	a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Compared{Compared: &linkv1.Compared{Account: "a",
-		Epoch:  at.GetEpoch(),
-		Agreed: []*linkv1.Group{{Type: "pod"}, {Type: "service"}, {Type: "service", RelType: "pod"}},
-		Open:   []*linkv1.Group{{Type: "pod", RelType: "service"}, {Type: "deployment"}}}}})
+		Epoch: at.GetEpoch(),
+		Agreed: []*linkv1.Group{{Type: "pod"}, {Type: "service"}, {Type: "service", RelType: "pod"},
+			{Type: "applications"}},
+		Open: []*linkv1.Group{{Type: "pod", RelType: "service"}, {Type: "deployment"}}}}})
 	w.waitFor("the kinds are known although nothing was compared", func() bool {
 		live, pending := w.service.KindStatus("a")
-		return slices.Equal(live, []string{"service"}) && slices.Equal(pending, []string{"deployment", "pod"})
+		return slices.Equal(live, []string{"applications", "service"}) &&
+			slices.Equal(pending, []string{"clusters", "deployment", "pod"})
 	})
 	policy.Store(&linkv1.CachePolicy{Kinds: []string{"deployment"}})
-	if live, pending := w.service.KindStatus("a"); len(live) != 0 || !slices.Equal(pending, []string{"deployment"}) {
+	live, pending := w.service.KindStatus("a")
+	if !slices.Equal(live, []string{"applications"}) || !slices.Equal(pending, []string{"clusters", "deployment"}) {
 		t.Errorf("kinds %v and %v, though only deployments are to be cached now", live, pending)
 	}
 }

@@ -11,8 +11,9 @@ import (
 // clusterInfoRetryTicks is the number of one-second ticks between attempts to store cluster info after a failure.
 const clusterInfoRetryTicks = 10
 
-// listFailureCheckTicks is the number of ticks between checks for list failures that another replica has overwritten.
-const listFailureCheckTicks = 3
+// factsCheckTicks is the number of ticks between checks of the stored list failures and pending kinds, which another
+// session may have overwritten.
+const factsCheckTicks = 3
 
 // requestTick makes the ticker's next round tick the session. Call it after any change that can affect nextTickAt. The
 // caller holds the session lock.
@@ -39,8 +40,11 @@ func (sess *session) tick() {
 		if sess.tickCount%clusterInfoRetryTicks == 0 {
 			sess.retryUnsavedClusterInfo()
 		}
-		if sess.tickCount%listFailureCheckTicks == 0 {
+		if sess.tickCount%factsCheckTicks == 0 {
 			sess.restoreAllListFailures()
+			for account := range sess.accounts {
+				sess.reconcileKinds(account, true)
+			}
 		}
 
 		sess.isTickDue = false

@@ -38,11 +38,7 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 
 	list := make([]*adminv1.Account, 0, len(snapshot.Registered))
 	for o := range observations {
-		o.KindsLive, o.KindsPending = l.KindSyncStatus(o.Name)
-		if kinds, found := peerKinds[o.Name]; found {
-			o.KindsLive = kinds.live
-			o.KindsPending = kinds.pending
-		}
+		l.addKinds(&o, peerKinds)
 		result := accounthealth.Evaluate(o)
 		account := toProto(&result, fences)
 		if r.Msg.GetFindings() {
@@ -59,7 +55,8 @@ func (l *AccountsHandler) GetAccount(ctx context.Context,
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	name := r.Msg.GetName()
-	observations, err := l.observe(ctx, l.Observer.SnapshotOf(name))
+	snapshot := l.Observer.SnapshotOf(name)
+	observations, err := l.observe(ctx, snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +66,7 @@ func (l *AccountsHandler) GetAccount(ctx context.Context,
 	}
 
 	o := found[0]
-	o.KindsLive, o.KindsPending = l.KindSyncStatus(name)
+	l.addKinds(&o, l.queryPeerKinds(ctx, snapshot, nil))
 	result := accounthealth.Evaluate(o)
 	response := &adminv1.GetAccountResponse{
 		Account:  toProto(&result, l.readFences(ctx, store.Changes{Keys: []string{name}})),
@@ -93,8 +90,8 @@ func toProto(result *accounthealth.Result, fences map[string]store.Fence) *admin
 	return account
 }
 
-// ObserveAccounts returns the accounts that ListAccounts evaluates. It omits their kinds, which affect neither an
-// account's health nor the list of problems. ctx must have a deadline.
+// ObserveAccounts returns the accounts that ListAccounts evaluates. It omits their kinds, which do not affect the
+// list of problems. ctx must have a deadline.
 func (l *AccountsHandler) ObserveAccounts(ctx context.Context) (iter.Seq[accounthealth.Observation], error) {
 	return l.observe(ctx, l.Observer.Snapshot())
 }
@@ -181,14 +178,26 @@ func (l *AccountsHandler) readFences(ctx context.Context, accounts store.Changes
 // kindStatus has the synced and the pending kinds of an account.
 type kindStatus struct{ live, pending []string }
 
-// queryPeerKinds returns the kinds of those named accounts that another bridge caches.
+// addKinds sets the kinds of an account from this bridge, or from the bridge that caches the account.
+func (l *AccountsHandler) addKinds(o *accounthealth.Observation, peerKinds map[string]kindStatus) {
+	if kinds, found := peerKinds[o.Name]; found {
+		o.KindsLive, o.KindsPending = kinds.live, kinds.pending
+		return
+	}
+	o.KindsLive, o.KindsPending = l.KindSyncStatus(o.Name)
+}
+
+// queryPeerKinds returns the kinds of those named or syncing accounts that another bridge caches.
 func (l *AccountsHandler) queryPeerKinds(ctx context.Context, snapshot *accounthealth.Snapshot,
 	names []string) map[string]kindStatus {
 	names = slices.Sorted(slices.Values(names))
 	var missing []string
 	for _, a := range snapshot.Registered {
 		name := a.Declaration.GetName()
-		if _, isRequested := slices.BinarySearch(names, name); !isRequested || !a.IsConnected() {
+		if len(a.OtherBridges) == 0 {
+			continue
+		}
+		if _, isRequested := slices.BinarySearch(names, name); !isRequested && !accounthealth.IsSyncing(a) {
 			continue
 		}
 		if live, pending := l.KindSyncStatus(name); len(live)+len(pending) == 0 {

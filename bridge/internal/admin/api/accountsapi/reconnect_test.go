@@ -92,6 +92,8 @@ func TestListAccounts_DistinguishesReconnectFromLostAgent(t *testing.T) {
 
 		sessions.AddSession("1", &linkv1.Agent{}, identity.Identity{}, func(string) {})
 		sessions.AddSessionAccount("1", "prod")
+		expect("connected", "syncing", 1)
+		handler.KindSyncStatus = func(string) (live, pending []string) { return []string{"pod"}, nil }
 		expect("connected", "healthy", 1)
 
 		sessions.RemoveSession("1")

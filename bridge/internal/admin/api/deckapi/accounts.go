@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/admin/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
@@ -75,6 +76,8 @@ func (v *Views) newNotice(name string, pausedAt time.Time) *clouddriverv1.Accoun
 		code, since = reasoncode.Disconnected, account.LastSeen
 	case account.HasClusterProblem():
 		code, since = reasoncode.Degraded, account.ProblemSince
+	case accounthealth.IsSyncing(account):
+		code = reasoncode.KindsPending
 	}
 	freeze, isFrozen := v.FindFreeze(name)
 	if code == "" && !isFrozen {

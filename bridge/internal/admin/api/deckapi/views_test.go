@@ -29,7 +29,7 @@ type fakeFleet struct{ call.Accounts }
 func (fakeFleet) IsComplete() bool { return true }
 
 func (fakeFleet) List() (all []call.Account, complete bool) {
-	for _, name := range []string{"eu-current", "eu-degraded", "eu-offline", "eu-paused"} {
+	for _, name := range []string{"eu-current", "eu-degraded", "eu-offline", "eu-paused", "syncing"} {
 		all = append(all, call.Account{Declaration: &linkv1.Account{Name: name}})
 	}
 	ops := &linkv1.Roles{Roles: []string{"ops"}}
@@ -40,7 +40,8 @@ func (fakeFleet) List() (all []call.Account, complete bool) {
 func (fakeFleet) Get(name string) (accounts.Account, bool) {
 	connected := []string{"bridge"}
 	account, found := map[string]accounts.Account{
-		"eu-current": {OtherBridges: connected}, "eu-paused": {OtherBridges: connected}, "vault": {},
+		"eu-current": {OtherBridges: connected, Facts: &linkv1.Facts{PendingKinds: &linkv1.PendingKinds{}}},
+		"eu-paused":  {OtherBridges: connected}, "syncing": {OtherBridges: connected}, "vault": {},
 		"eu-degraded": {OtherBridges: connected, Facts: &linkv1.Facts{Problem: "connection refused"}},
 		"eu-offline":  {DeclaringAgent: "agent-1", LastSeen: time.Unix(60, 0)},
 	}[name]
@@ -48,7 +49,7 @@ func (fakeFleet) Get(name string) (accounts.Account, bool) {
 }
 
 func (fakeFleet) PossiblyStaleNames() sets.Set[string] {
-	return sets.New("eu-paused", "vault", "eu-degraded", "eu-offline")
+	return sets.New("eu-paused", "vault", "eu-degraded", "eu-offline", "eu-current", "syncing")
 }
 
 func (fakeFleet) PausedAccounts() map[string]time.Time {
@@ -96,7 +97,7 @@ func TestViews_ShowOnlyWhatUserCanRead(t *testing.T) {
 	}
 	// A key is USER/ACCOUNT/APPLICATION/VIEW. A text that starts with "!" must be absent.
 	for path, texts := range map[string]string{
-		"dev/eu/shop/fairlead-accounts": "!world !vault !eu-current !behind " +
+		"dev/eu/shop/fairlead-accounts": "!world !vault !eu-current !behind syncing,staleCode:KindsPending " +
 			"eu-degraded,staleCode:Degraded} staleCode:Paused,staleSince:1970-01-01T00:02:00Z " +
 			"staleCode:Disconnected,staleSince:1970-01-01T00:01:00Z,agent:agent-1 " +
 			"account:eu,frozenUntil:1970-01-01T00:00:01Z,frozenBy:admin,freezeReason:holiday",
