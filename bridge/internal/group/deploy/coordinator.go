@@ -61,7 +61,7 @@ func (c *coordinator) resetPhases(caller call.Caller) {
 	c.sequencer = sequencer{rolloutRequest: c.rolloutRequest, tracker: t, journal: c.Journal, row: &c.lease.Row}
 	c.preflight = &preflight{Set: c.Set, tracker: t, client: c.client.BeforeFirstWave(c.Spec),
 		previous: c.Journal.Previous, newStateRecorder: c.newStateRecorder, isStrict: c.hasStrictPreflight,
-		directory: c.Directory, revisions: newRevisionFinder(c.rolloutRequest, t, c.HealthPolicy)}
+		revisions: newRevisionFinder(c.rolloutRequest, t, c.HealthPolicy)}
 	c.saver = &saver{rolloutRequest: c.rolloutRequest, tracker: t, sequencer: c.sequencer, diff: &c.preflight.diff,
 		journal: c.Journal, lease: c.lease, desiredState: c.DesiredState, guard: c.Guard, load: &c.load,
 		agentProcessIDs: c.Pool.AgentProcessIDs, inJournal: c.saver != nil && c.saver.inJournal}

@@ -14,7 +14,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -22,7 +21,6 @@ import (
 // preflight runs the DryRun actions of a rollout.
 type preflight struct {
 	*planset.Set
-	directory        *registry.Directory
 	tracker          *tracker
 	diff             rolloutDiff
 	previous         *journal.PreviousStates

@@ -22,8 +22,8 @@ type wavePlanner struct {
 	assignment groupspec.WaveAssignment
 	// runsNewRevision reports whether a member has pods of a new revision after the change.
 	runsNewRevision func(member string) bool
-	// concludePreflight is preflight.conclude.
-	concludePreflight func(members []string) (warnings []string, err error)
+	// preflightWarnings returns the warnings of the dry runs, after all of them have ended.
+	preflightWarnings func() []string
 	// soaks is false if the rollout leaves nothing running that a soak could check.
 	soaks bool
 	// isUndo is true if the rollout restores an earlier revision. A missing canary must not block that recovery.
@@ -41,7 +41,7 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 	assignment, err := registry.AssignWaves(c.Spec, registry.MembersOf(c.Spec, all))
 	planner := wavePlanner{spec: c.Spec, assignment: assignment, isUndo: c.isUndo(),
 		runsNewRevision: c.preflight.revisions.runsNewRevision, warnings: c.undo.warnings(),
-		concludePreflight: c.preflight.conclude}
+		preflightWarnings: c.preflight.inconclusive.warnings}
 	onlyVerifies := c.HasVerification() && !c.HasStep(func(string, plan.Step) bool { return true })
 	if planner.isUndo || onlyVerifies { // Rolling back an undo would reinstall the version that it removes.
 		c.tracker.detail.AutoRollback = false
@@ -74,11 +74,7 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 			passed = append(passed, m.Name)
 		}
 	}
-	warnings, err := p.concludePreflight(passed)
-	if err != nil {
-		return rollout.WavePlan{}, err
-	}
-	result.Warnings = slices.Concat(p.warnings, warnings)
+	result.Warnings = slices.Concat(p.warnings, p.preflightWarnings())
 
 	remaining, totalSoak := len(passed), time.Duration(0)
 	for _, wave := range p.assignment.Split(passed) {

@@ -5,30 +5,17 @@ import (
 	"maps"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/util/sets"
-
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/english"
 )
 
-// This file finds the members of a group that are accounts of one cluster.
+// This file finds the members of a group that are accounts of one cluster. The result is only a warning, because
+// clusters that were cloned from one disk image have the same identifiers.
 
 // The limits for the warnings about shared clusters, and for the names in each warning.
 const maxListedClusters, maxListedAccounts = 5, 5
-
-// FindSharedClusters returns the sets of the given members that are certainly one cluster.
-func (d *Directory) FindSharedClusters(members []string) [][]call.Account {
-	all, _ := d.Accounts.List()
-	names := sets.New(members...)
-	return groupByIdentifier(all, func(a call.Account) []string {
-		if !names.Has(a.Declaration.GetName()) {
-			return nil
-		}
-		return uidOf(a)
-	})
-}
 
 // sharedClusterWarnings names the members that are or may be one cluster, and can change the same namespace.
 func sharedClusterWarnings(members []call.Account) []string {
@@ -38,7 +25,7 @@ func sharedClusterWarnings(members []call.Account) []string {
 			return
 		}
 		warning := fmt.Sprintf("the accounts %s %s the same cluster, so stages such as Run Job fail; "+
-			"exclude all but one, unless they deploy to different default namespaces",
+			"exclude all but one, unless they are clones or deploy to different default namespaces",
 			english.List(AccountNames(accounts), maxListedAccounts), verb)
 		if !slices.Contains(warnings, warning) {
 			warnings = append(warnings, warning)
