@@ -30,7 +30,6 @@ const (
 )
 
 func TestHistories_KeepPromises(t *testing.T) {
-	t.Parallel()
 	seeds := seed.Consecutive(t, seedsPerRound)
 	totals := counts{}
 	for len(seeds) > 0 {

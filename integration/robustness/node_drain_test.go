@@ -35,7 +35,6 @@ type drainFixture struct {
 }
 
 func TestStages_OutlastANodeDrain(t *testing.T) {
-	t.Parallel() // The test mostly waits, so it runs beside the histories.
 	invariant.AtMostOnce(t)
 	env := testenv.UpForTest(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Orca: true, WithoutKubectl: true})
 	kube, err := env.Kube(0)
