@@ -13,6 +13,18 @@ type stepTest struct{ phrase, file, function string }
 
 var stepTests = []stepTest{
 	{"install Redis", "../../testenv/preflight_test.go", "TestPreflight_ListsEverythingThatIsMissing"},
+	{"another field manager applied", "../../agent/internal/execute/property_test.go", "TestHistories_MatchKubectl"},
+	{"custom resources or autoscalers", "../../bridge/internal/core/readiness/policy_test.go",
+		"TestForRollouts_WaitsWithoutOptIn"},
+	{"may not list pods", "../../bridge/internal/group/soak_test.go",
+		"TestRollout_FailsMemberWhosePodsCannotBeListed"},
+	{"kubectl --timeout` on a group", "../../bridge/internal/group/timeout_test.go",
+		"TestTimeout_NeverShortensDefaultSoak"},
+	{"`operations.agentWaitTimeout`, or", "../../bridge/internal/core/operations/agent_wait_test.go",
+		"TestRouter_WaitsOnlyForAReconnectAndExpectsARecentAgent"},
+	{"waits for the health `healthy`", "../../bridge/internal/admin/accounthealth/sync_test.go",
+		"TestEvaluate_IsHealthyOnlyWithCompleteCache"},
+	{"separate copies of one", "../../agent/internal/identity/replicas_test.go", "TestSyncReplicas_FindsCopies"},
 	{"Spinnaker 2026.4", "../operations/default_namespace_test.go", "TestDefaultNamespace_AppliesInEveryRelease"},
 	{"a Role had limited", "../install/joinvalues_test.go", "joinWithQuota"},
 	{"--approve freeze", "../../bridge/internal/cli/rollback_test.go", "TestRollback_NamesFreeze"},
