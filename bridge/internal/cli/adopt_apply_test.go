@@ -87,6 +87,7 @@ func (a *adoptFixture) listAccounts(ctx context.Context,
 		for _, account := range response.Msg.GetAccounts() {
 			if account.GetState() == "connected" && account.GetName() != a.uncachedAccount {
 				account.KindsLive = []string{"pod"}
+				account.KindsPending = nil
 			}
 		}
 		a.mu.Unlock()
