@@ -162,3 +162,16 @@ func TestUndo_CountsOnlyAdditionsOfRolloutsAsReleases(t *testing.T) {
 		})
 	}
 }
+
+func TestUndo_DistinguishesRevisionsByVariableThatRolloutAdded(t *testing.T) {
+	runWithFixture(t, "revision number", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWebWithSettings("1")))
+		w.kubectl("shop-02", applyWebWithSettings("hotfix"))
+		w.mustRollOut(t, deployStage(applyWebWithSettings("2")))
+		w.mustRollOut(t, newStage("Patch", appendVariable("SETTING")))
+		w.mustRollOut(t, deployStage(applyWebWithSettings("3")))
+
+		// Revision 3 is the patch in the other members, but the release before it in shop-02.
+		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWebTo(3))), "revision 3 is not the same release")
+	})
+}

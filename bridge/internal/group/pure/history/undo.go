@@ -69,6 +69,7 @@ type UndoPlan struct {
 // failed, the restart of an undo's stage, and the undo that has stopped a release certainly mean the release that is
 // already withdrawn.
 func (h *TemplateHistory) PlanUndo(u UndoRequest) (plan UndoPlan) {
+	u.Members = h.separateReleases(u.Members)
 	hasStoppedRelease := u.ID != "" && h.stepsTakenBy[u.ID]
 	hasTakenStep := hasStoppedRelease || h.hasPipelineTakenStep(u)
 	if u.Revision > 0 {

@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
@@ -166,4 +167,41 @@ func (h *TemplateHistory) findDisagreeing(selected map[string]kube.Revision, isS
 // releaseOf returns the release of a member's revision, or nil.
 func (h *TemplateHistory) releaseOf(member string, revision kube.Revision) *templateRelease {
 	return h.find(func(r *templateRelease) bool { return r.hasRevision(member, revision) })
+}
+
+// separateReleases returns the members with a different VersionHash for the revisions of different releases. That hash
+// ignores the variables and annotations that the manifest lacks, but a rollout's patch can add only such a variable.
+// A revision that no rollout has written, such as a restart, belongs to the release from which it was created.
+func (h *TemplateHistory) separateReleases(members map[string]LiveWorkload) map[string]LiveWorkload {
+	templatesByVersion := map[string]map[*templateRelease]string{}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		for _, r := range members[name].Revisions {
+			release := h.releaseOf(name, r)
+			if release == nil {
+				continue
+			}
+			if templatesByVersion[r.VersionHash] == nil {
+				templatesByVersion[r.VersionHash] = map[*templateRelease]string{}
+			}
+			templatesByVersion[r.VersionHash][release] = r.PodTemplateHash
+		}
+	}
+
+	separated := map[string]LiveWorkload{}
+	oldestFirst := func(a, b kube.Revision) int {
+		return cmp.Or(a.CreatedAt.Compare(b.CreatedAt), cmp.Compare(a.Number, b.Number))
+	}
+	for name, live := range members {
+		live.Revisions = slices.SortedFunc(slices.Values(live.Revisions), oldestFirst)
+		lastReleases := map[string]*templateRelease{}
+		for i, r := range live.Revisions {
+			release := cmp.Or(h.releaseOf(name, r), lastReleases[r.VersionHash])
+			lastReleases[r.VersionHash] = release
+			if templates := templatesByVersion[r.VersionHash]; len(templates) > 1 {
+				live.Revisions[i].VersionHash += templates[release]
+			}
+		}
+		separated[name] = live
+	}
+	return separated
 }
