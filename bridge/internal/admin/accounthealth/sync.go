@@ -31,7 +31,7 @@ func (s syncStatus) describe() string {
 	if len(s.pending) == 0 {
 		return "not fully cached yet"
 	}
-	return "not fully cached yet; pending kinds: " + english.List(s.pending, maxNamedKinds)
+	return "not fully cached yet (pending kinds: " + english.List(s.pending, maxNamedKinds) + ")"
 }
 
 func syncStatusOf(a *adminv1.Account) syncStatus {
