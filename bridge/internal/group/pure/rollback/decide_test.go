@@ -139,17 +139,23 @@ func TestDecide_RestoresProvenanceOnlyWithAChange(t *testing.T) {
 	}
 }
 
-// Without the annotation, a smaller manifest after the rollback would keep the fields that it has dropped.
-func TestUpdateOperation_KeepsOversizedAnnotation(t *testing.T) {
+// After a patch, or without the annotation, a smaller manifest would keep the fields that it has dropped.
+func TestUpdateOperation_RestoresOversizedObjectWithApply(t *testing.T) {
 	oversized := fmt.Sprintf(`"annotations":{%q:"true"}`, link.OversizedAnnotation)
-	before, after := object("ConfigMap", "1", oversized, `"data":{"a":"1"}`),
-		object("ConfigMap", "1", oversized, `"data":{"a":"2"}`)
-	intent := Intent{Manifest: []byte(object("ConfigMap", "1", "", `"data":{"a":"2"}`)), Applies: true}
+	manifest := object("ConfigMap", "1", "", `"data":{"a":"2"}`)
+	small := fmt.Sprintf(`"annotations":{%q:%q}`, kube.LastAppliedAnnotation, manifest)
+	before := object("ConfigMap", "1", oversized, `"data":{"a":"1","b":"1"}`)
 
-	op := newChange(before, after, intent).UpdateOperation(decode([]byte(after)), decode([]byte(before)))
+	for name, metadata := range map[string]string{"oversized": oversized, "small": small} {
+		after := object("ConfigMap", "1", metadata, `"data":{"a":"2"}`)
+		change := newChange(before, after, Intent{Manifest: []byte(manifest), Applies: true})
 
-	if got := decode(op.GetApply().GetManifests()).Annotation(link.OversizedAnnotation); got != "true" {
-		t.Errorf("got %v, want an apply with the annotation", op)
+		op := change.UpdateOperation(decode([]byte(after)), decode([]byte(before)))
+
+		restored := decode(op.GetApply().GetManifests())
+		if restored.Annotation(link.OversizedAnnotation) != "true" || len(restored.NestedObject("data")) != 2 {
+			t.Errorf("after the %s manifest, got %v, want an apply with the annotation and all data", name, op)
+		}
 	}
 }
 

@@ -18,16 +18,19 @@ const clientSideManager = "kubectl-client-side-apply"
 //
 // If the rollout applied the object server-side, the write is a server-side apply by the same field manager. A patch
 // would make another manager the owner of the restored fields, and the next deploy would conflict with that manager.
+// The same holds if an agent had applied target server-side because of its size, and a smaller manifest replaced it.
 func (c Change) UpdateOperation(live, target kube.Object) *linkv1.Operation {
 	wasServerSide := c.Intent.IsServerSide || c.Intent.Applies && c.after != nil && c.after.LastApplied() == nil
-	if !wasServerSide || live.UID() != c.before.UID() {
+	wasOversized := target.Annotation(link.OversizedAnnotation) != "" && target.LastApplied() == nil
+	needsApply := wasServerSide || (c.Intent.Applies && wasOversized)
+	if !needsApply || live.UID() != c.before.UID() {
 		return c.PatchOperation(live, target)
 	}
 	// Apply the previous values of the fields that the rollout set or removed. The manager then owns no other field.
 	target = restorableFields(target)
 	manifest := selectFields(target, decode(c.Intent.Manifest), mergePatch(restorableFields(live), target))
 	manifest = withLastApplied(manifest, nil)
-	if target.Annotation(link.OversizedAnnotation) != "" {
+	if wasOversized {
 		manifest = withAnnotationOf(manifest, target, link.OversizedAnnotation) // The agent added it to the manifest.
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
