@@ -64,6 +64,10 @@ func TestStages_OutlastANodeDrain(t *testing.T) {
 		[]byte(`{"spec":{"suspend":false}}`), metav1.PatchOptions{})
 	must.NoError(t, err)
 
+	// The bridge restarts while commands wait for the agent, as in an upgrade of both.
+	must.NoError(t, env.Stop(f.ctx, "bridge", 0, false))
+	must.NoError(t, env.Start(f.ctx, "bridge", 0))
+
 	<-nodeIsReady
 	for name, id := range executions {
 		if e := f.await(id, func(*orca.Execution) bool { return true }); e.Finished() {

@@ -21,9 +21,16 @@ func IsAgentExpected(err error) bool {
 	return isDisconnected && disconnected.IsAgentExpected
 }
 
+// StartDrain makes every wait for an agent end before the bridge exits. Otherwise, the caller would lose its
+// connection, and could not know that its operation was never started.
+func (r *Router) StartDrain() { r.drainStartedAt.Store(new(time.Now())) }
+
 // reconnectTimeout returns how long an operation that starts now waits in the router for an agent.
 func (r *Router) reconnectTimeout(caller call.Caller, account accounts.Account, isMutation bool) time.Duration {
 	limit := min(maxReconnectTimeout, r.cfg.AgentWaitTimeout)
+	if drainStartedAt := r.drainStartedAt.Load(); drainStartedAt != nil {
+		limit = max(limit-time.Since(*drainStartedAt), 0)
+	}
 	if isMutation || account.IsConnected() {
 		return limit
 	}

@@ -47,3 +47,17 @@ func TestRouter_WaitsOnlyForAReconnectAndExpectsARecentAgent(t *testing.T) {
 		}
 	})
 }
+
+func TestRouter_EndsWaitsForAnAgentBeforeTheBridgeExits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &Router{cfg: Config{AgentWaitTimeout: 5 * time.Minute}, startedAt: time.Now()}
+		r.StartDrain()
+
+		for _, want := range []time.Duration{5 * time.Second, 0} {
+			time.Sleep(10 * time.Second)
+			if got := r.reconnectTimeout(call.Caller{}, accounts.Account{}, true); got != want {
+				t.Errorf("a change waits for %s, want %s", got, want)
+			}
+		}
+	})
+}

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -96,6 +97,8 @@ type Router struct {
 	peerLookupNeeded chan struct{}
 	writes           writeCounters
 	startedAt        time.Time
+	// drainStartedAt is nil until the bridge starts to shut down.
+	drainStartedAt atomic.Pointer[time.Time]
 
 	mu               sync.Mutex
 	operationTracker *link.Operations

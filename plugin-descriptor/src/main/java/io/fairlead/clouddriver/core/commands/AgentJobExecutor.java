@@ -391,11 +391,14 @@ public final class AgentJobExecutor implements JobExecutor {
 
     /** Sends the command once. Reports whether it did not start, and its agent is expected back. */
     private boolean send(BridgeRetry retry) {
-      Map<String, Object> message = last == null ? null : last.message; // Standard input can be read only once.
+      boolean isRepeated = last != null;
+      Map<String, Object> message = isRepeated ? last.message : null; // Standard input can be read only once.
       last = new Command(retry);
       output = last.run(account, isReadOnly(arguments),
           () -> message != null ? message : buildRequest(account, arguments, request), consumer);
-      return last.exit.path("agentExpected").asBoolean();
+      // An upgrade can restart the bridge while the agent is away. The next bridge decides whether to keep waiting.
+      boolean isBridgeRestarting = isRepeated && last.foundNoBridge;
+      return isBridgeRestarting || last.exit.path("agentExpected").asBoolean();
     }
   }
 
@@ -417,6 +420,7 @@ public final class AgentJobExecutor implements JobExecutor {
     private int exitCode;
     private boolean killed;
     private boolean rejected;
+    private boolean foundNoBridge;
     private String failure;
     private JsonNode exit = MissingNode.getInstance();
 
@@ -555,7 +559,8 @@ public final class AgentJobExecutor implements JobExecutor {
       boolean notStarted = e instanceof BridgeClient.NotStartedException && !receivedFrame;
       killed = notStarted || readOnly;
       rejected = e instanceof BridgeClient.RejectedException && !((BridgeClient.RejectedException) e).exhausted;
-      boolean waited = notStarted && BridgeClient.isUnavailable(e) && !retry.timeout.isZero();
+      foundNoBridge = notStarted && BridgeClient.isUnavailable(e);
+      boolean waited = foundNoBridge && !retry.timeout.isZero();
       failure = "account \"" + account + "\": " + (e.getMessage() == null ? e : e.getMessage())
           + (waited ? "; waited " + retry.timeout.toSeconds() + "s" : "")
           + (notStarted ? "; the command was not started" : readOnly ? ""

@@ -96,6 +96,17 @@ class BridgeRetryTest {
   }
 
   @Test
+  void keepsWaitingForAnAgentWhileTheBridgeRestarts() {
+    retry = BridgeRetry.NONE;
+    expectAgentUntilRequest(4);
+    FakeBridge.Responder running = bridge.execute;
+    bridge.execute = (request, out) ->
+        (bridge.requests.size() == 2 ? FakeBridge.error("unavailable") : running).write(request, out);
+    assertEquals(JobResult.Result.SUCCESS, run(task, "apply").getResult());
+    assertEquals(4, bridge.requests.size());
+  }
+
+  @Test
   void doesNotWaitForAnAgentOutsideTasksOrWithoutASlot() {
     expectAgentUntilRequest(3);
     assertEquals(JobResult.Result.FAILURE, run(null, "get pod web").getResult());
