@@ -127,11 +127,13 @@ func (h *history) newWriteNearSizeLimit(random *rand.Rand) write {
 		arguments := []string{"patch", h.kind.plural, "--type", "merge", "--patch", label}
 		return write{arguments: arguments, isByOtherTool: true}
 	}
-	return write{
-		arguments: []string{"apply"},
-		manifest:  h.kind.manifest(random, h.name, clouddriverAnnotations()),
-		isPadded:  random.IntN(2) == 0,
+
+	manifest := h.kind.manifest(random, h.name, clouddriverAnnotations())
+	// The API server rejects a server-side apply that removes the last field of a custom resource's object.
+	if spec, hasSpec := manifest["spec"].(map[string]any); hasSpec && len(spec) == 0 {
+		spec["replicas"] = 0
 	}
+	return write{arguments: []string{"apply"}, manifest: manifest, isPadded: random.IntN(2) == 0}
 }
 
 // operation returns the operation that the bridge sends for a write of Spinnaker.
@@ -308,6 +310,10 @@ func removeTracesOfApplyMode(want, got map[string]any) {
 			unstructured.RemoveNestedField(object, "metadata", "annotations", name)
 		}
 		removeEmptyObjects(object)
+
+		// Only server-side apply changes the order of a set whose items stay the same.
+		resource := unstructured.Unstructured{Object: object}
+		resource.SetFinalizers(slices.Sorted(slices.Values(resource.GetFinalizers())))
 	}
 }
 
