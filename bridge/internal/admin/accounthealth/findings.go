@@ -168,7 +168,7 @@ func (r *Result) degradedFindings() []Finding {
 }
 
 // noAgentText starts the FleetText of an account for which no agent is connected.
-const noAgentText = "no agent is connected for " + NamesPlaceholder + ", so deployments fail"
+const noAgentText = "no agent is connected for " + NamesPlaceholder + ", so deployments wait and then fail"
 
 func (r *Result) disconnectedFindings() []Finding {
 	switch {
@@ -202,7 +202,8 @@ func (r *Result) mayBeRestarting() bool { return r.Now.Sub(r.Since()) < agentRes
 // lostAgentFindings returns the findings of a registered account whose agent is gone.
 func (r *Result) lostAgentFindings() []Finding {
 	if r.Problem.source == sourceToken {
-		f := r.newFinding("agent-away", r.Problem.Code, r.Problem.Text+". Deployments fail", r.suggestReconnectFix())
+		f := r.newFinding("agent-away", r.Problem.Code, r.Problem.Text+". Deployments wait and then fail",
+			r.suggestReconnectFix())
 		f.IsNote = r.mayBeRestarting()
 		return []Finding{f.listedAs(noAgentText + ": " + r.Problem.Text)}
 	}
@@ -212,11 +213,11 @@ func (r *Result) lostAgentFindings() []Finding {
 		cause = "agent " + agent + " is not connected to any bridge, or no longer declares the account"
 	}
 	f := r.newFinding("agent-away", reasoncode.Disconnected,
-		cause+". Deployments fail, and Spinnaker shows the last known state", r.suggestReconnectFix())
+		cause+". Deployments wait and then fail, and Spinnaker shows the last known state", r.suggestReconnectFix())
 	f.IsNote = r.mayBeRestarting()
 	switch {
 	case r.Problem.source == sourceNone:
-		return []Finding{f.listedAs(noAgentText + " and Spinnaker shows the last known state")}
+		return []Finding{f.listedAs(noAgentText + ", and Spinnaker shows the last known state")}
 	case r.Problem.Code == reasoncode.Disconnected:
 		return []Finding{f.listedAs(noAgentText + ": " + r.Problem.Text), r.problemFinding()}
 	}
