@@ -398,7 +398,12 @@ public final class AgentJobExecutor implements JobExecutor {
           () -> message != null ? message : buildRequest(account, arguments, request), consumer);
       // An upgrade can restart the bridge while the agent is away. The next bridge decides whether to keep waiting.
       boolean isBridgeRestarting = isRepeated && last.foundNoBridge;
-      return isBridgeRestarting || last.exit.path("agentExpected").asBoolean();
+      boolean isAgentExpected = last.exit.path("agentExpected").asBoolean();
+      if (isAgentExpected && !isRepeated) {
+        TaskWarnings.addToTaskLog(TaskWarnings.PREFIX + "waiting for the agent of account \"" + account
+            + "\", which is not connected");
+      }
+      return isBridgeRestarting || isAgentExpected;
     }
   }
 

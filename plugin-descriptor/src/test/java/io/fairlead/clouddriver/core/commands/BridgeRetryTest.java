@@ -90,6 +90,8 @@ class BridgeRetryTest {
     expectAgentUntilRequest(4);
     assertEquals(JobResult.Result.SUCCESS, run(task, "apply").getResult());
     assertEquals(4, bridge.requests.size());
+    assertEquals(1,
+        task.getHistory().stream().filter(entry -> entry.getStatus().contains("waiting for the agent")).count());
 
     expectAgentUntilRequest(6);
     assertEquals(JobResult.Result.SUCCESS, run(task, "get pod web").getResult(), "the slot is free again");
