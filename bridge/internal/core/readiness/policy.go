@@ -61,8 +61,8 @@ type Assessment struct {
 	IsDegraded bool
 	// IsUnknown is true if the resource is Progressing because an object on which it depends could not be read.
 	IsUnknown bool
-	// MayBeRoutine is true if the resource has not opted in to health checks. Its controller may then report Progressing
-	// without any problem, as in a periodic reconciliation.
+	// MayBeRoutine is true if the resource has not opted in to health checks. Its controller may then report
+	// Progressing without any problem, as in a periodic reconciliation.
 	MayBeRoutine bool
 	// HasNoPods is true if the resource is healthy, but proves nothing, because no replica runs its pod template.
 	HasNoPods bool

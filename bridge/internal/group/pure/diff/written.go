@@ -20,11 +20,11 @@ func WrittenHash(step plan.Step, live kube.Object) string {
 	if ref := live.Ref(); !ref.IsController() && !ref.HasKind("configMap", "secret") {
 		return ""
 	}
-	content := map[string]any(live.ComparableContent())
+	content := live.ComparableContent()
 	if step.Manifest != nil {
 		stated := map[string]any(withEncodedStringData(step.Manifest).Content())
 		// Another applied manifest replaces the rollout's, even if it only adds a field.
-		applied := map[string]any(live.LastApplied().ComparableContent())
+		applied := live.LastApplied().ComparableContent()
 		return kube.HashJSON([]any{selection{}.selectValues(nil, stated, content), applied})
 	}
 
