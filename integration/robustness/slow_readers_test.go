@@ -112,7 +112,7 @@ func readLogAfter(ctx context.Context, resumed <-chan struct{}, bridge testenv.B
 	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
 	httpClient := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	client := clouddriverv1connect.NewClouddriverServiceClient(httpClient, bridge.Plugin,
-		connect.WithAcceptCompression("gzip", nil, nil))
+		connect.WithProtoJSON(), connect.WithAcceptCompression("gzip", nil, nil))
 	stream, err := client.Execute(ctx, request)
 	if err != nil {
 		return 0, err
