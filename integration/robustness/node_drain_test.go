@@ -52,10 +52,6 @@ func TestStages_OutlastANodeDrain(t *testing.T) {
 		"running Run Job": runningJob,
 		"new Run Job":     f.start(f.runJob("new", false)),
 		"Deploy":          f.start(f.deploy("next")),
-		"Find Artifacts": f.start(f.stage("findArtifactsFromResource",
-			map[string]any{"manifestName": "deployment web"})),
-		"dynamic target": f.start(f.stage("scaleManifest", map[string]any{"mode": "dynamic", "kind": "deployment",
-			"cluster": "deployment web", "criteria": "newest", "replicas": 2})),
 	}
 	canceled := f.start(f.deploy("canceled"))
 	f.await(canceled, func(e *orca.Execution) bool { return e.Stage(0).Context.LastTask.ID != "" })
@@ -67,6 +63,12 @@ func TestStages_OutlastANodeDrain(t *testing.T) {
 	// The bridge restarts while commands wait for the agent, as in an upgrade of both.
 	must.NoError(t, env.Stop(f.ctx, "bridge", 0, false))
 	must.NoError(t, env.Start(f.ctx, "bridge", 0))
+
+	// A read outside a task does not wait for a bridge.
+	executions["Find Artifacts"] = f.start(f.stage("findArtifactsFromResource",
+		map[string]any{"manifestName": "deployment web"}))
+	executions["dynamic target"] = f.start(f.stage("scaleManifest", map[string]any{"mode": "dynamic",
+		"kind": "deployment", "cluster": "deployment web", "criteria": "newest", "replicas": 2}))
 
 	<-nodeIsReady
 	for name, id := range executions {
