@@ -19,7 +19,8 @@ func testMovedNodePort(t *testing.T, x terminal, name string) {
 	x.expect(t, taken, diff, 6, "the dry run was rejected", "already allocated")
 	x.expect(t, taken, apply, 1, "3 of 3 clusters rejected the change; nothing was changed", "already allocated")
 
-	malformed := service("old", 80, 30011) + service("new", 70000, 30010)
+	// The API server allocates ports before it validates a Service, so a taken port would hide this error.
+	malformed := service("old", 80, 30011) + service("new", 70000, 30012)
 	x.expect(t, malformed, apply, 1, "3 of 3 clusters rejected the change; nothing was changed", "70000")
 
 	moved := service("old", 80, 30011) + service("new", 80, 30010)
