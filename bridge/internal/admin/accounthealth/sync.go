@@ -73,7 +73,8 @@ func (r *Result) syncFindings() []Finding {
 		return nil
 	}
 	status := r.syncStatus()
-	if status.isComplete() || (r.Health != Syncing && len(status.pending) == 0) {
+	isWorthReporting := r.Health == Syncing || len(status.pending) > 0
+	if status.isComplete() || !isWorthReporting {
 		return nil
 	}
 	f := r.newFinding("kinds-pending", reasoncode.KindsPending, "the account is "+status.describe(),

@@ -10,7 +10,8 @@ func (r *Registry) PossiblyStaleNames() sets.Set[string] {
 	names := sets.KeySet(r.pausedAt)
 	for name, a := range r.accounts {
 		kinds := a.Facts.GetPendingKinds()
-		isCached := r.opts.Polling || (kinds != nil && len(kinds.GetTypes()) == 0)
+		hasOnlyLiveKinds := kinds != nil && len(kinds.GetTypes()) == 0
+		isCached := r.opts.Polling || hasOnlyLiveKinds
 		if !isCached || a.Facts.GetProblem() != "" || !r.opts.Directory.IsServed(name) {
 			names.Insert(name)
 		}

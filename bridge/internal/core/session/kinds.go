@@ -110,7 +110,8 @@ func (sess *session) reconcileKinds(account string, includesProgress bool) {
 	if includesProgress {
 		isCurrent = slices.Equal(stored.GetTypes(), current.GetTypes())
 	}
-	if !found || (stored != nil && isCurrent) {
+	isAlreadyStored := stored != nil && isCurrent
+	if !found || isAlreadyStored {
 		return
 	}
 	sess.accounts.ensure(account).isStoringKinds = true

@@ -185,7 +185,8 @@ func asRepeatable(failure *linkv1.Outcome, results []member.Result) *linkv1.Outc
 		Reason: failure.GetFailures()[0].GetMessage()}
 	for _, a := range results {
 		isAnswered := a.OK() || a.IsNotFound()
-		if a.Truncated || (!isAnswered && !a.IsDisconnected()) {
+		hasOtherFailure := !isAnswered && !a.IsDisconnected()
+		if a.Truncated || hasOtherFailure {
 			return failure
 		}
 		if a.IsAgentExpected() {

@@ -22,7 +22,8 @@ const clientSideManager = "kubectl-client-side-apply"
 func (c Change) UpdateOperation(live, target kube.Object) *linkv1.Operation {
 	wasServerSide := c.Intent.IsServerSide || c.Intent.Applies && c.after != nil && c.after.LastApplied() == nil
 	wasOversized := target.Annotation(link.OversizedAnnotation) != "" && target.LastApplied() == nil
-	needsApply := wasServerSide || (c.Intent.Applies && wasOversized)
+	replacesOversized := c.Intent.Applies && wasOversized
+	needsApply := wasServerSide || replacesOversized
 	if !needsApply || live.UID() != c.before.UID() {
 		return c.PatchOperation(live, target)
 	}

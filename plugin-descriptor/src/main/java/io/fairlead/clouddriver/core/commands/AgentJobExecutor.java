@@ -396,7 +396,7 @@ public final class AgentJobExecutor implements JobExecutor {
       last = new Command(retry);
       output = last.run(account, isReadOnly(arguments),
           () -> message != null ? message : buildRequest(account, arguments, request), consumer);
-      // An upgrade can restart the bridge while the agent is away. The next bridge decides whether to keep waiting.
+      // An upgrade can restart the bridge while the agent is disconnected. The next bridge then decides.
       boolean isBridgeRestarting = isRepeated && last.foundNoBridge;
       boolean isAgentExpected = last.exit.path("agentExpected").asBoolean();
       if (isAgentExpected && !isRepeated) {
