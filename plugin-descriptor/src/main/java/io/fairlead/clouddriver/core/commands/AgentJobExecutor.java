@@ -194,7 +194,7 @@ public final class AgentJobExecutor implements JobExecutor {
     attempts.run();
     Command command = attempts.last;
     T output = attempts.output;
-    CommandScope.current().recordExit(account, arguments, command.exit);
+    CommandScope.current().recordExit(account, arguments, command.exit, command.rejected);
     boolean success = command.succeeded();
     if (output == null) {
       output = emptyOutput(consumer);

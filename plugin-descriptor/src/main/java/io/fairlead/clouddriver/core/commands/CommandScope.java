@@ -40,6 +40,9 @@ public class CommandScope {
   /** Adds fields to the protocol's {@code ExecuteRequest} for a command. */
   protected void addToRequest(String account, List<String> arguments, Map<String, Object> request) {}
 
-  /** Receives the protocol's {@code Exit} of a command, which is a missing node if the command did not exit. */
-  protected void recordExit(String account, List<String> arguments, JsonNode exit) {}
+  /**
+   * Receives the protocol's {@code Exit} of a command. It is a missing node if the bridge has rejected the command, or
+   * has not responded.
+   */
+  protected void recordExit(String account, List<String> arguments, JsonNode exit, boolean wasRejected) {}
 }

@@ -53,8 +53,8 @@ final class HealthCheck extends CommandScope {
   }
 
   @Override
-  protected void recordExit(String commandAccount, List<String> arguments, JsonNode exit) {
-    stageRead.recordExit(commandAccount, arguments, exit);
+  protected void recordExit(String commandAccount, List<String> arguments, JsonNode exit, boolean wasRejected) {
+    stageRead.recordExit(commandAccount, arguments, exit, wasRejected);
     if (appliesTo(commandAccount, arguments)) {
       health = exit.path("health");
     }

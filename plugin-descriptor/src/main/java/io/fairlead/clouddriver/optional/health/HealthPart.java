@@ -18,6 +18,7 @@ public final class HealthPart implements Part {
   private final Core core;
   private final HoldLimiter limiter;
   private final CacheTables tables;
+  private final RepeatedReads repeatedReads = new RepeatedReads(System::nanoTime);
   private final Set<String> missingControllers =
       new ConcurrentSkipListSet<>(Set.of(Clouddriver.MANIFEST_CONTROLLER, Clouddriver.JOB_CONTROLLER));
 
@@ -50,11 +51,12 @@ public final class HealthPart implements Part {
     }
   }
 
-  private static Object wrapController(Object bean) {
+  private Object wrapController(Object bean) {
     switch (ClassUtils.getUserClass(bean).getName()) { // Spring Security may already have wrapped a controller.
       case Clouddriver.MANIFEST_CONTROLLER:
       case Clouddriver.POD_CONTROLLER:
-        return Subclasses.aroundAll(bean, name -> true, HookGuard.protect(StageRead::retryWhileAgentIsExpected));
+        return Subclasses.aroundAll(bean, name -> true,
+            HookGuard.protect((arguments, original) -> StageRead.runRepeatable(repeatedReads, original)));
       case Clouddriver.JOB_CONTROLLER:
         return Subclasses.around(bean, "collectJob", HookGuard.protect(StageRead::collectJob));
       default:

@@ -9,22 +9,33 @@ import org.springframework.http.HttpStatus;
 import org.springframework.web.bind.annotation.ResponseStatus;
 
 /**
- * Makes Orca repeat a read that has found no agent, instead of failing its stage. The read itself must not wait,
- * because it occupies a request thread in Clouddriver and a worker in Orca.
+ * Makes Orca repeat a read that has found no agent or no bridge, instead of failing its stage. The read itself must not
+ * wait, because it occupies a request thread in Clouddriver and a worker in Orca.
  */
 final class StageRead extends CommandScope {
   /** Orca runs any task again after this status. */
   @ResponseStatus(HttpStatus.SERVICE_UNAVAILABLE)
-  static final class AgentExpectedException extends RuntimeException {
+  static final class RepeatableReadException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    AgentExpectedException() {
-      super("the account's agent is not connected, but is expected back; retry the request");
+    RepeatableReadException(String cause) {
+      super(cause + ", but is expected back; retry the request");
+    }
+  }
+
+  /** Apart from 404, which would mean that the resource is gone, this is the only status that Orca does not retry. */
+  @ResponseStatus(HttpStatus.BAD_REQUEST)
+  static final class FailedReadException extends RuntimeException {
+    private static final long serialVersionUID = 1;
+
+    FailedReadException(String message) {
+      super(message + "; run \"fairlead status\"");
     }
   }
 
   /** The protocol's {@code Exit} of the last command, or null if no command was sent to the bridge. */
   private volatile JsonNode lastExit;
+  private volatile boolean wasRejected;
 
   /** Returns the read of this thread, or else one that nobody evaluates. */
   static StageRead ofThread() {
@@ -32,19 +43,36 @@ final class StageRead extends CommandScope {
   }
 
   /** Runs a method of a controller. Some of those methods turn a failed command into an empty result. */
-  static Object retryWhileAgentIsExpected(Object[] arguments, Subclasses.Original original) throws Throwable {
+  static Object runRepeatable(RepeatedReads repeatedReads, Subclasses.Original original) throws Throwable {
     StageRead read = new StageRead();
+    Object result;
     try {
-      Object result = read.run(original);
-      if (!read.isAgentExpected()) {
-        return result;
-      }
+      result = read.run(original);
     } catch (RuntimeException e) {
-      if (!read.isAgentExpected()) {
-        throw e;
-      }
+      read.requestRepetition(repeatedReads);
+      throw e;
     }
-    throw new AgentExpectedException();
+    read.requestRepetition(repeatedReads);
+    if (result == null && read.lacksClusterResponse()) { // Orca would report that the resource does not exist.
+      throw new FailedReadException("the account's cluster cannot be read");
+    }
+    return result;
+  }
+
+  /** Throws an exception if the read has found no agent or no bridge, and either may return soon. */
+  private void requestRepetition(RepeatedReads repeatedReads) {
+    if (lastExit == null) {
+      return;
+    }
+    String task = RequestContext.executionId();
+    boolean lacksBridge = lastExit.isMissingNode() && !wasRejected;
+    if (!lacksBridge && !lastExit.path("agentExpected").asBoolean()) {
+      repeatedReads.finish(task);
+      return;
+    }
+    String cause = lacksBridge ? "the Fairlead bridge does not respond" : "the account's agent is not connected";
+    String limit = repeatedReads.admit(task, lacksBridge);
+    throw limit == null ? new RepeatableReadException(cause) : new FailedReadException(cause + ", and " + limit);
   }
 
   /**
@@ -77,12 +105,9 @@ final class StageRead extends CommandScope {
   }
 
   @Override
-  protected void recordExit(String account, List<String> arguments, JsonNode exit) {
+  protected void recordExit(String account, List<String> arguments, JsonNode exit, boolean wasRejected) {
+    this.wasRejected = wasRejected;
     lastExit = exit;
-  }
-
-  private boolean isAgentExpected() {
-    return lastExit != null && lastExit.path("agentExpected").asBoolean();
   }
 
   /** Reports whether the last command has failed in the bridge or the agent. */

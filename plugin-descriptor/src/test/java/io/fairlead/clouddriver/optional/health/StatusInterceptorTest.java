@@ -168,24 +168,43 @@ class StatusInterceptorTest {
     return (request, out) -> FakeBridge.exit(out, ("{'code':1" + fields + "}").replace('\'', '"'));
   }
 
+  /** Reads like the controller's method for dynamic targets, which turns a failure into null. */
+  private Object readSwallowingErrors() throws Throwable {
+    try {
+      return readManifest("prod", "web");
+    } catch (ExecutionException e) {
+      return null;
+    }
+  }
+
   @Test
   void makesOrcaRepeatAReadOnlyWhileTheAgentIsExpected() throws Throwable {
-    Subclasses.Original swallowingRead = () -> {
-      try {
-        return readManifest("prod", "web");
-      } catch (ExecutionException e) {
-        return null;
-      }
-    };
+    RepeatedReads reads = new RepeatedReads(() -> 0);
     bridge.execute = failure(",'killed':true,'agentExpected':true");
-    assertNull(StageRead.retryWhileAgentIsExpected(null, swallowingRead));
+    assertNull(StageRead.runRepeatable(reads, this::readSwallowingErrors));
 
     MDC.put(RequestContext.EXECUTION, "execution:stage:task");
-    for (Subclasses.Original read : List.of(swallowingRead, () -> kubectl("prod", "logs web"))) {
-      assertThrows(StageRead.AgentExpectedException.class, () -> StageRead.retryWhileAgentIsExpected(null, read));
+    for (Subclasses.Original read : List.<Subclasses.Original>of(this::readSwallowingErrors,
+        () -> kubectl("prod", "logs web"))) {
+      assertThrows(StageRead.RepeatableReadException.class, () -> StageRead.runRepeatable(reads, read));
     }
     bridge.execute = failure(",'killed':true");
-    assertNull(StageRead.retryWhileAgentIsExpected(null, swallowingRead));
+    assertThrows(StageRead.FailedReadException.class, () -> StageRead.runRepeatable(reads, this::readSwallowingErrors));
+    bridge.execute = failure("");
+    assertNull(StageRead.runRepeatable(reads, this::readSwallowingErrors));
+  }
+
+  @Test
+  void makesOrcaRepeatAReadWhileTheBridgeRestarts() {
+    long[] now = {0};
+    RepeatedReads reads = new RepeatedReads(() -> now[0]);
+    MDC.put(RequestContext.EXECUTION, "execution:stage:task");
+    bridge.stop();
+    for (; now[0] <= RepeatedReads.BRIDGE_TIMEOUT.toNanos(); now[0] += RepeatedReads.TASK_TTL.toNanos()) {
+      assertThrows(StageRead.RepeatableReadException.class,
+          () -> StageRead.runRepeatable(reads, this::readSwallowingErrors));
+    }
+    assertThrows(StageRead.FailedReadException.class, () -> StageRead.runRepeatable(reads, this::readSwallowingErrors));
   }
 
   @Test
