@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/group/check"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -37,6 +38,46 @@ func TestRollout_WaitsForAnExpectedAgent(t *testing.T) {
 		w.drainAtFirstWrite("shop-02")
 		w.mustRollOut(t, deployStage(applyWeb("1"), appendArg()).inPipeline("p:1:1"))
 		w.expect(t, webKey, "1 1 1", imageField)
+	})
+}
+
+// The fixture's readiness timeout is shorter than a drain.
+func TestChecks_OutlastTheirTimeoutForAnExpectedAgent(t *testing.T) {
+	drainWhileUnhealthy := func(t *testing.T, w *fixture, s *stage) <-chan string {
+		w.setBehavior("shop-00", crashingImage)
+		ended := w.start(t, s)
+		w.drain("shop-00")
+		time.Sleep(check.WatchTimeout * 2) // The last read before the drain has ended.
+		return ended
+	}
+	runWithFixture(t, "a workload becomes healthy unobserved", func(t *testing.T, w *fixture) {
+		ended := drainWhileUnhealthy(t, w, deployStage(applyWeb("1")).inPipeline("p:1:1"))
+		w.setBehavior("shop-00", "")
+		expectText(t, <-ended, "")
+		w.expect(t, webKey, "1 1 1", imageField)
+	})
+	runWithFixture(t, "a workload stays unhealthy", func(t *testing.T, w *fixture) {
+		expectText(t, <-drainWhileUnhealthy(t, w, deployStage(applyWeb("1")).inPipeline("p:1:1")), "not healthy after")
+		w.expect(t, webKey, "1 - -", imageField)
+	})
+	runWithSoak(t, "soak", func(t *testing.T, w *fixture) {
+		ended := w.start(t, deployStage(applyWeb("1")).inPipeline("p:1:1"))
+		w.drain("shop-00")
+		time.Sleep(drainDuration)
+		w.expect(t, webKey, "1 - -", imageField)
+		expectText(t, <-ended, "")
+	})
+	runWithFixture(t, "verification", func(t *testing.T, w *fixture) {
+		job := strings.Replace(verificationJob("smoke", "1"), `"spec":{`, `"spec":{"activeDeadlineSeconds":30,`, 1)
+		w.intercept = func(name string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			createsJob := op.GetCreate() != nil && name == "shop-00"
+			if createsJob && w.clusters[name].drainedUntil.IsZero() {
+				w.drain(name)
+			}
+			return nil, "", nil
+		}
+		w.mustRollOut(t, deployStage(applyCommand(job), applyWeb("2")).inPipeline("p:1:1"))
+		w.expectJobWrites(t, verifiedWrites)
 	})
 }
 

@@ -23,6 +23,8 @@ const (
 	// minJobTimeout is the minimum time that a Job may run, even if the group's timeout is shorter. It matches Orca's
 	// timeout for a task.
 	minJobTimeout = time.Hour
+	// returnedAgentTimeout is the least time that a check has left when its agent returns.
+	returnedAgentTimeout = 15 * time.Second
 )
 
 // Checker checks one member during one action of a rollout.
@@ -94,13 +96,18 @@ func (c *Checker) awaitObjects(ctx context.Context, a rollout.HealthCheck,
 	}
 	verifyAll := a.VerifyAllObjects
 	since := time.Now()
-	for ctx.Err() == nil && time.Since(since) < timeout {
-		if result := c.checkObjects(ctx, since.Add(timeout), verifyAll, reportIfNew); result != nil {
+	deadline := since.Add(timeout)
+	for ctx.Err() == nil && time.Now().Before(deadline) {
+		if result := c.checkObjects(ctx, deadline, verifyAll, reportIfNew); result != nil {
 			return *result
 		}
 		verifyAll = true // Any object may have changed during the wait.
 		if c.ProgressResetsTimeout {
 			since = c.lastProgressSince(since)
+		}
+		deadline = since.Add(timeout)
+		if afterReturn := c.Client.AgentExpectedAt().Add(returnedAgentTimeout); afterReturn.After(deadline) {
+			deadline = afterReturn
 		}
 	}
 

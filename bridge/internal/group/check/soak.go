@@ -56,6 +56,7 @@ func (c *Checker) Soak(ctx context.Context, a rollout.SoakCheck) rollout.Result 
 	start := time.Now()
 	result := c.soakObjects(readCtx, a)
 	result.IsUnproven = c.isUnproven()
+	result.IsAgentExpected = !c.Client.AgentExpectedAt().IsZero()
 	switch {
 	case result.Code == rollout.Unknown:
 		_ = backoff.Sleep(ctx, member.RetryInterval-time.Since(start)) // Avoid a busy loop if reads fail immediately.

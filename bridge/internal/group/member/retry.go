@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
@@ -44,6 +45,8 @@ type retryPolicy struct {
 	timeout              time.Duration
 	// brokenAt has the time at which the retries for a member last timed out. Copies of a client share it.
 	brokenAt *sync.Map
+	// agentExpectedAt is nil, except in a client for polling. Copies of that client share it.
+	agentExpectedAt *atomic.Pointer[time.Time]
 }
 
 // WithAgentDeadline returns a client that waits for disconnected agents until t, instead of Pool.ReconnectDeadline.
@@ -70,19 +73,33 @@ func (c Client) BeforeFirstWave(spec *groupspec.Spec) Client {
 
 // shouldAwaitAgent reports whether a stage's operation waits for the agent whose absence has caused a result.
 func (p retryPolicy) shouldAwaitAgent(ctx context.Context, a *Result) bool {
+	return isAgentExpectedByStage(ctx, a) && p.awaitsExpectedAgents != nil && p.awaitsExpectedAgents()
+}
+
+func isAgentExpectedByStage(ctx context.Context, a *Result) bool {
 	isStage := call.CallerOf(ctx).Execution != ""
-	return isStage && a.IsAgentExpected() && p.awaitsExpectedAgents != nil && p.awaitsExpectedAgents()
+	return isStage && a.IsAgentExpected()
 }
 
 // ForPolling returns a client for a caller that repeats its reads or must respond soon. The client waits for no agent,
 // and retries only briefly.
 func (c Client) ForPolling() Client {
-	c.retry = retryPolicy{timeout: pollRetryTimeout, brokenAt: &sync.Map{}}
+	c.retry = retryPolicy{timeout: pollRetryTimeout, brokenAt: &sync.Map{},
+		agentExpectedAt: &atomic.Pointer[time.Time]{}}
 	return c.WithAgentDeadline(time.Time{})
 }
 
+// AgentExpectedAt returns when a stage's read with this polling client last failed because of an agent that is expected
+// back, or the zero time. The caller must not time out then, because the resource may have become healthy unobserved.
+func (c Client) AgentExpectedAt() time.Time {
+	if at := c.retry.agentExpectedAt.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
 // IsForPolling reports whether the client leaves the wait for an agent to its caller.
-func (c Client) IsForPolling() bool { return c.retry.timeout == pollRetryTimeout }
+func (c Client) IsForPolling() bool { return c.retry.agentExpectedAt != nil }
 
 // Retry calls send again while the agent is disconnected, and after a transient error of an operation that changed
 // nothing. Every read and dry run uses Retry. Write does not call it, because its caller decides whether the change
@@ -92,8 +109,12 @@ func (c Client) Retry(ctx context.Context, send func(attempt int) Result) Result
 	delays := backoff.Backoff{BaseDelay: RetryInterval / 10, MaxDelay: c.retry.timeout / 5}
 	for attempt := 0; ; attempt++ {
 		a, delay := send(attempt), RetryInterval
+		if c.IsForPolling() && isAgentExpectedByStage(ctx, &a) {
+			c.retry.agentExpectedAt.Store(new(time.Now()))
+		}
 		// A request that times out can alone exceed the limit. Only a poll must not wait for a second such request.
-		if a.IsDisconnected() || attempt == 0 && c.retry.timeout > pollRetryTimeout {
+		restartsTimeout := attempt == 0 && !c.IsForPolling()
+		if a.IsDisconnected() || restartsTimeout {
 			deadline = time.Now().Add(c.retry.timeout)
 		}
 		switch brokenAt, wasBroken := c.retry.brokenAt.Load(a.Member); {

@@ -69,8 +69,12 @@ type jobRun struct {
 }
 
 func (j *jobRun) run(ctx context.Context) rollout.Result {
-	ctx, cancel := context.WithTimeout(ctx, j.timeout()+resultTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	timeout := j.timeout() + resultTimeout
+	timer := time.AfterFunc(timeout, cancel)
+	defer timer.Stop()
+
 	prefix := "verification " + j.step.Ref.String() + " "
 	var reported rollout.Problem
 	for ctx.Err() == nil {
@@ -79,6 +83,9 @@ func (j *jobRun) run(ctx context.Context) rollout.Result {
 		if result.Code != rollout.Unknown {
 			result.Problem = result.WithPrefix(prefix)
 			return result
+		}
+		if !j.Client.AgentExpectedAt().Before(start) {
+			timer.Reset(timeout) // Kubernetes still enforces the Job's own deadline.
 		}
 		if result.Problem != reported && ctx.Err() == nil {
 			count := j.index

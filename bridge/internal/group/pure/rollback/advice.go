@@ -88,7 +88,9 @@ func (m MemberResult) wasRejected() bool {
 func (r *Report) hasNewerChange() bool {
 	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
 		i := slices.IndexFunc(m.Objects, ObjectResult.IsProblem)
-		return i >= 0 && m.Objects[i].State == Skipped || m.IsObsolete && m.ReasonCode == reasoncode.Superseded
+		isSkipped := i >= 0 && m.Objects[i].State == Skipped
+		isSuperseded := m.IsObsolete && m.ReasonCode == reasoncode.Superseded
+		return isSkipped || isSuperseded
 	})
 }
 

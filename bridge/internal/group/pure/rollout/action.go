@@ -107,6 +107,8 @@ type Result struct {
 	NothingChanged bool
 	// PodsWereReplaced is true if the result of a SoakCheck is Unknown because none of the soaked pods is left.
 	PodsWereReplaced bool
+	// IsAgentExpected is true if a SoakCheck of a stage has found no agent, and the agent is expected back.
+	IsAgentExpected bool
 	// IsUnproven is true if a HealthCheck or a SoakCheck has found a new revision healthy without any replicas.
 	IsUnproven bool
 }

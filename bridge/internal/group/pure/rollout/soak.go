@@ -113,7 +113,9 @@ func (m *Machine) RecordSoakResult(now time.Time, member string, r Result) {
 	default:
 		// The member needs another successful check, even if it has no time left.
 		w.soak.left = max(w.soak.left, minSoakCheckDuration)
-		w.soak.unknownFor += now.Sub(w.soak.checkStartedAt)
+		if !r.IsAgentExpected { // The agent timeout limits such a pause.
+			w.soak.unknownFor += now.Sub(w.soak.checkStartedAt)
+		}
 		if timeout := m.readinessTimeout(i); w.soak.unknownFor > timeout {
 			m.failMember(i, Result{Problem: r.WithPrefix("health was unknown for " + timeout.String() +
 				" during the soak: ")})
