@@ -1,5 +1,5 @@
 // Package agent runs one agent process, which serves the configured accounts over a single session with a bridge. The
-// package contains only the public API and the wiring of the internal packages.
+// package contains only the entry points and the wiring of the internal packages.
 package agent
 
 import (

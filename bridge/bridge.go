@@ -1,7 +1,7 @@
 // Package bridge is the sidecar that connects a Clouddriver to the agents in its clusters.
 //
 // A Bridge is a core, which does the main job, and three optional parts that attach to it. New shows all of that, and
-// each part has its wiring in a file of its own. This package contains only the public API and the wiring. Features
+// each part has its wiring in a file of its own. This package contains only the entry points and the wiring. Features
 // belong in the internal packages, which ARCHITECTURE.md describes.
 package bridge
 

@@ -109,7 +109,7 @@ func TestBuiltInNames_ReportSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Migrated(t).DSN)
 	must.NoError(t, startWithBuiltIn(t, cfg, opsAccount("prod"), `{"name":"cloud","provider":"aws"}`).Stop())
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "Cloud", Accounts: []string{"shop-*"}}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "Cloud", Accounts: []string{"shop-*"}}}
 	b := startWithBuiltIn(t, cfg)
 	expectNameRejected(t, b, "prod")
 	expectNameRejected(t, b, "Pröd")
@@ -228,7 +228,7 @@ func TestBuiltInNames_UpgradeKeepsReplacements(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "configured", Accounts: []string{"shop-*"}}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "configured", Accounts: []string{"shop-*"}}}
 	b := startWithBuiltIn(t, cfg)
 	setGroup(b, "shops", "shop-*")
 	must.NoError(t, b.Stop())

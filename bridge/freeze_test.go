@@ -10,7 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -104,7 +103,7 @@ func TestFreeze_BlocksGroupIfGroupOrMemberIsFrozen(t *testing.T) {
 	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
 	cfg := bridgetest.NewConfig(t, storetest.Migrated(t).DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "all", Accounts: []string{"prod-*"}}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "all", Accounts: []string{"prod-*"}}}
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	b.ConnectAgent(bridgetest.NewHello("agent-1", "prod-eu", "prod-us")).SucceedOperations(pod)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -109,11 +108,11 @@ func TestAdminExecute_RunsOnGroupsAsCaller(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
+	cfg.Accounts.Groups = []groupspec.Spec{
 		{Name: "team-a-own", Accounts: []string{"team-a-*"}},
 		{Name: "team-a-shared", Accounts: []string{"team-*"}},
 		{Name: "empty", Accounts: []string{"none-*"}},
-	})
+	}
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	operator, manager := operatorAndManager(t, b)

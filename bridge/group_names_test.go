@@ -9,7 +9,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -35,10 +34,10 @@ func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 	d := storetest.Migrated(t)
 	stored := newAccountStorage(t, d)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
+	cfg.Accounts.Groups = []groupspec.Spec{
 		{Name: "configured", Accounts: []string{"shop-*"}},
 		{Name: "scanned", Accounts: []string{"shop-*"}},
-	})
+	}
 	cfg.Accounts.Dynamic.Scan.Stored = []string{"scanned"}
 	cfg.Accounts.Dynamic.Scan.Interval = time.Second
 	stored.put("scanned", accountDefinition("scanned", `,"type":"kubernetes"`), 1)
@@ -96,7 +95,7 @@ func TestGroupNames_ExistingAccountHidesConfiguredGroup(t *testing.T) {
 	}
 	must.NoError(t, b.Stop())
 
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "SHOPS", Accounts: []string{"shop-*"}}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "SHOPS", Accounts: []string{"shop-*"}}}
 	b = bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	if reason := declareAccount(t, b, "shops"); reason != "" {

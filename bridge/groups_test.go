@@ -26,9 +26,9 @@ const listGroupsPath = "/fairlead.admin.v1.AdminService/ListGroups"
 func TestGroups_SelectMembersByZoneAndLabelsWhileDisconnected(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Migrated(t).DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "eu-prod", Accounts: []string{"*"},
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "eu-prod", Accounts: []string{"*"},
 		Zones:  []string{"eu"},
-		Labels: map[string]string{"env": "prod"}}})
+		Labels: map[string]string{"env": "prod"}}}
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	members := func() string {
@@ -106,8 +106,8 @@ func TestGroupCommand_ResumesAfterInterruption(t *testing.T) {
 		`"spec":{"replicas":1}}`
 	d := storetest.Migrated(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "shops", Accounts: []string{"shop-*"},
-		Waves: []config.Wave{{Accounts: 1}}, ReadinessTimeout: time.Hour, MaxFailures: 1}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "shops", Accounts: []string{"shop-*"},
+		Waves: []config.Wave{{Accounts: 1}}, ReadinessTimeout: time.Hour, MaxFailures: 1}}
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	// The rollout stays in the first wave until the test makes the Deployment ready.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -70,7 +69,7 @@ func BenchmarkLargeFleet(b *testing.B) {
 	d := storetest.Migrated(b)
 	seedLargeFleet(b, d)
 	cfg := bridgetest.NewConfig(b, d.DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "fleet", Accounts: []string{"*"}}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "fleet", Accounts: []string{"*"}}}
 	bridge := bridgetest.Run(b, cfg)
 	bridge.WaitForReady()
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -68,7 +67,7 @@ func TestProblems_ShowWrongPluginSecretOnEveryBridge(t *testing.T) {
 func TestProblems_ReachMetricsWithoutStatusRequest(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Migrated(t).DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "empty", Accounts: []string{"none-*"}}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "empty", Accounts: []string{"none-*"}}}
 	b := bridgetest.Run(t, cfg)
 	b.WaitFor("the metric counts the empty group", func() bool {
 		_, text := b.Get("http://" + cfg.Metrics.Address + "/metrics")

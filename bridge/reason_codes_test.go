@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 )
 
@@ -15,7 +14,7 @@ func TestAdminAPI_ProblemsHaveReasonCodes(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "empty", Accounts: []string{"none-*"}}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "empty", Accounts: []string{"none-*"}}}
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"*"}, time.Second
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()

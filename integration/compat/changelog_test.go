@@ -25,6 +25,7 @@ var stepTests = []stepTest{
 	{"waits for the health `healthy`", "../../bridge/internal/admin/accounthealth/sync_test.go",
 		"TestEvaluate_IsHealthyOnlyWithCompleteCache"},
 	{"separate copies of one", "../../agent/internal/identity/replicas_test.go", "TestSyncReplicas_FindsCopies"},
+	{"Go packages in your own program", "compat_test.go", "TestUpgrade_WithoutClouddriver"}, // It builds that commit.
 	{"Spinnaker 2026.4", "../operations/default_namespace_test.go", "TestDefaultNamespace_AppliesInEveryRelease"},
 	{"a Role had limited", "../install/joinvalues_test.go", "joinWithQuota"},
 	{"--approve freeze", "../../bridge/internal/cli/rollback_test.go", "TestRollback_NamesFreeze"},

@@ -10,7 +10,7 @@ import (
 // Records adapts an inventory to the link.Records interface.
 type Records struct{ Inventory *cats.Inventory }
 
-// Groups implements link.Records, whose released names call a row group a group.
+// Groups implements link.Records. It returns the row groups.
 func (r Records) Groups() []*linkv1.Group {
 	rowGroups := r.Inventory.Groups()
 	list := make([]*linkv1.Group, 0, len(rowGroups))

@@ -111,10 +111,6 @@ type AttachResult struct {
 	// StandBy is the reason why the account was not attached, for example because another connected agent caches it. It
 	// is empty on success. The agent stays on standby until AttachAgain is called.
 	StandBy string
-	// HeldBy is the name of the agent that caches the account.
-	//
-	// Deprecated: Use StandBy, which also covers other reasons.
-	HeldBy string
 	// Err is set if the attach failed. The Bridge then retries the attach with backoff.
 	Err error
 }
@@ -131,9 +127,6 @@ func (b *Bridge) AttachDone(now time.Time, r AttachResult) {
 	if acc.phase != phaseAttaching {
 		b.attach(acc) // The account was withdrawn or rejected in the meantime, and may be accepted again.
 		return
-	}
-	if r.StandBy == "" && r.HeldBy != "" {
-		r.StandBy = "agent " + r.HeldBy + " is caching the account"
 	}
 	switch {
 	case !acc.accepted:

@@ -597,18 +597,6 @@ func TestBridge_SupportsPreviousFormat(t *testing.T) {
 	}
 }
 
-func TestAttachDone_SupportsDeprecatedHeldBy(t *testing.T) {
-	b := newTestBridge(t, nil)
-	acceptProd(b)
-	b.AttachDone(startTime, AttachResult{Account: "prod", HeldBy: "other"})
-	notes := actionsOfType[Note](drainBridgeActions(b))
-	if !slices.ContainsFunc(notes, func(n Note) bool {
-		return n.What == NoteStandby && n.Reason == "agent other is caching the account"
-	}) {
-		t.Errorf("the agent does not stand by: %+v", notes)
-	}
-}
-
 // Concurrent attaches can finish in any order, and the fence would then reject the epoch that the agent gets.
 func TestBridge_AttachesRestartedAccountAfterEarlierAttach(t *testing.T) {
 	b := newTestBridge(t, nil)

@@ -15,8 +15,6 @@
 //
 // The file follows Halyard's YAML rules, such as YAML 1.1 booleans and repeated equal keys. The bridge's configuration
 // is strict, so each has its own decoder on top of package yamltree.
-//
-// The package keeps its path, because released function signatures contain its types.
 package config
 
 import (

@@ -113,8 +113,8 @@ func TestUnnamedOwners_GetNoManifestsFromConfiguredGroupInNewInstallation(t *tes
 	labToken := f.bridge.Token("lab-*")
 	must.NoError(t, f.bridge.Stop())
 	cfg := f.bridge.Config
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
-		{Name: "prod", Accounts: []string{"*"}, Labels: map[string]string{"env": "prod"}}})
+	cfg.Accounts.Groups = []groupspec.Spec{
+		{Name: "prod", Accounts: []string{"*"}, Labels: map[string]string{"env": "prod"}}}
 	f.startBridge(cfg)
 	edgeManifests := f.connectLabeled(edgeToken, "edge-1")
 	labManifests := f.connectLabeled(labToken, "lab-1")

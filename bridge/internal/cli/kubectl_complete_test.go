@@ -8,17 +8,16 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 )
 
 func TestKubectl_CompletesAccountsAndGroups(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Migrated(t).DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
+	cfg.Accounts.Groups = []groupspec.Spec{
 		{Name: "shops", Accounts: []string{"shop-*"}},
 		{Name: "hidden", Accounts: []string{"none-*"}},
-	})
+	}
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	setEnv(t, "FAIRLEAD_BRIDGE", b.URL)

@@ -40,10 +40,10 @@ func newGroupFixture(t *testing.T) *groupFixture {
 	f := &groupFixture{t: t, db: storetest.Migrated(t)}
 	f.clusters.SetReady(func(string) bool { return false })
 	cfg := bridgetest.NewConfig(t, f.db.DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
+	cfg.Accounts.Groups = []groupspec.Spec{
 		{Name: "shops", Accounts: []string{"shop-*"}, Waves: []config.Wave{{Accounts: 1}}, ReadinessTimeout: time.Hour},
 		{Name: "empty", Accounts: []string{"none-*"}},
-	})
+	}
 	f.bridge = bridgetest.Run(t, cfg)
 	f.bridge.WaitForReady()
 	setEnv(t, "FAIRLEAD_BRIDGE", f.bridge.URL)

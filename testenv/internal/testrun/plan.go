@@ -168,7 +168,6 @@ func (p Plan) Only(names []string) (Plan, error) {
 	if len(names) == 0 {
 		return p, nil
 	}
-	names = withCurrentNames(names)
 	var known []string
 	selected := Plan{Env: p.Env, ForbidsSkips: p.ForbidsSkips, isPartial: true}
 	for _, stage := range p.Stages {
@@ -186,32 +185,4 @@ func (p Plan) Only(names []string) (Plan, error) {
 		}
 	}
 	return selected, nil
-}
-
-// withCurrentNames replaces the names that steps had in earlier releases.
-func withCurrentNames(names []string) (current []string) {
-	renamed := map[string]string{
-		"atmostonce":        "robustness",
-		"atmostonce-full":   "robustness",
-		"bridges":           "robustness",
-		"dynamic":           "dynamicaccounts",
-		"failover":          "robustness",
-		"field":             "regressions",
-		"groups-full":       "groups",
-		"journal":           "mariadb-journal",
-		"mainjob":           "endtoend",
-		"multibridge":       "robustness",
-		"operate":           "monitoring",
-		"pipelines-full":    "pipelines",
-		"poison":            "cacheisolation",
-		"postgres-failover": "postgres-robustness",
-		"reads":             "fastreads",
-		"replay-full":       "replay",
-		"restart":           "agentrestart",
-		"tenfold":           "overload",
-	}
-	for _, name := range names {
-		current = append(current, cmp.Or(renamed[name], name))
-	}
-	return current
 }

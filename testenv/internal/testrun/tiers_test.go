@@ -153,19 +153,3 @@ func TestPlanOnly_KeepsSetupAndRejectsUnknownStep(t *testing.T) {
 		t.Errorf("got %v, want an error that lists the steps", err)
 	}
 }
-
-func TestOnly_AcceptsFormerNames(t *testing.T) {
-	whole := tier(t, "test-all")
-	for former, current := range map[string]string{
-		"mainjob": "endtoend", "dynamic": "dynamicaccounts", "poison": "cacheisolation", "restart": "agentrestart",
-		"bridges": "robustness", "tenfold": "overload", "field": "regressions", "operate": "monitoring",
-		"reads": "fastreads", "journal": "mariadb-journal", "pipelines-full": "pipelines", "groups-full": "groups",
-		"replay-full": "replay", "atmostonce-full": "robustness", "atmostonce": "robustness", "failover": "robustness",
-		"multibridge": "robustness", "postgres-failover": "postgres-robustness",
-	} {
-		plan, err := whole.Only([]string{former})
-		if err != nil || !slices.Contains(stepNames(plan), current) {
-			t.Errorf("%s: got %v and error %v, want %s", former, stepNames(plan), err, current)
-		}
-	}
-}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -31,8 +30,8 @@ func TestGroupForm(t *testing.T) {
 	requireBrowser(t)
 	db := storetest.Migrated(t)
 	cfg := bridgetest.NewConfig(t, db.DSN)
-	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "configured", Accounts: []string{"bank"},
-		MaxConcurrent: 7}})
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "configured", Accounts: []string{"bank"},
+		MaxConcurrent: 7}}
 	f := &fixture{t: t, db: db, Bridge: bridgetest.Run(t, cfg)}
 	f.WaitForReady()
 	f.connectAgent("agent", "v0.1.0", nil, "shop-eu-1", "shop-eu-2", "shop-eu-3", "shop-us-1", "bank")

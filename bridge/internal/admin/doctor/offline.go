@@ -127,7 +127,7 @@ func storedAccountsHeader(ctx context.Context, cfg *config.Config, database *sto
 	for _, group := range groups {
 		names = append(names, group.Name)
 	}
-	for _, group := range cfg.Accounts.Groups.Specs() {
+	for _, group := range cfg.Accounts.Groups {
 		names = append(names, group.Name)
 	}
 	return NewAccountsHeader(names, profiles)

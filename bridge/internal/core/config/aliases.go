@@ -17,7 +17,7 @@ type alias struct {
 	installedValue string
 }
 
-// aliases lists the renamed settings. Their Go fields keep the earlier names, because bridge.LoadConfig returns them.
+// aliases lists the renamed settings.
 var aliases = []alias{
 	{section: "accounts", earlierName: "groupBrake", name: "circuitBreakerPercent"},
 	{section: "accounts", earlierName: "maximumBytesOfIdentity", name: "maximumBytesPerIdentity"},

@@ -4,8 +4,6 @@
 // rejected. Each key has an environment variable that overrides the file: FAIRLEAD_ followed by the key's path in
 // uppercase. For example, database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE. The earlier names of renamed keys
 // are in aliases.go.
-//
-// Config and Key keep their fields and methods, because released function signatures contain them.
 package config
 
 import (

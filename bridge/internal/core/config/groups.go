@@ -14,7 +14,7 @@ import (
 type Wave = groupspec.Wave
 
 // Groups is the setting accounts.groups.
-type Groups []Group
+type Groups []groupspec.Spec
 
 func (*Groups) describeType() string { return "a list of groups" }
 
@@ -26,7 +26,7 @@ func (list *Groups) decode(r *decoder, n *yaml.Node, path string) {
 		r.validateGroup(item, fieldPath, &g, specs)
 		specs = append(specs, g)
 	}
-	*list = NewGroups(specs)
+	*list = specs
 }
 
 // decodeGroup decodes the settings of one group and applies the defaults. names maps a stored key to its preferred

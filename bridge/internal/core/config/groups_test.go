@@ -25,7 +25,7 @@ func loadGroups(t *testing.T, groups string) ([]groupspec.Spec, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.Accounts.Groups.Specs(), nil
+	return c.Accounts.Groups, nil
 }
 
 func TestLoad_ReadsGroups(t *testing.T) {

@@ -63,13 +63,13 @@ func checkConfig(file string, lookupEnv func(string) (string, bool)) (doctor.Fin
 			Level: doctor.Warning,
 			Code:  reasoncode.Outdated,
 			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, ". "),
-		}, cfg.Accounts.Groups.Specs()
+		}, cfg.Accounts.Groups
 	}
 	return doctor.Finding{
 		Check: "configuration",
 		Level: doctor.OK,
 		Text:  "the configuration is valid for this version",
-	}, cfg.Accounts.Groups.Specs()
+	}, cfg.Accounts.Groups
 }
 
 func checkDatabase(ctx context.Context, s *store.Store,

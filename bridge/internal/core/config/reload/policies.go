@@ -65,7 +65,7 @@ func newPolicySet(c *config.Config) *policySet {
 	return &policySet{
 		cache:                 config.Cache{Policies: c.Cache.Policies},
 		accounts:              c.Accounts.Policies,
-		groups:                c.Accounts.Groups.Specs(),
+		groups:                c.Accounts.Groups,
 		circuitBreakerPercent: c.Accounts.GroupBrake,
 		failAfter:             c.Health.FailAfter,
 		healthRules:           readiness.NewRules(c.Health.Rules...),

@@ -1,8 +1,0 @@
-package certfile
-
-// Misplaced calls PathProblem.
-//
-// Deprecated: Use [PathProblem].
-func Misplaced(value string) string {
-	return PathProblem(value)
-}
