@@ -72,6 +72,7 @@ func (u *launcher) startNetwork(ctx context.Context) error {
 		return err
 	}
 	u.progress.Finish(name, "agents connect to %s", n.Address)
+	u.networkReady.set(struct{}{})
 	return nil
 }
 

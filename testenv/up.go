@@ -65,6 +65,7 @@ type launcher struct {
 	database     *testdb.Config
 	vault        *vaultComponent // nil unless requested
 	mysqlReady   *future[struct{}]
+	networkReady *future[struct{}] // nil without a load balancer
 	kubectl      *future[string]
 	bridges      []*bridgeComponent
 	clouddrivers []*clouddriverComponent
@@ -155,6 +156,7 @@ func newLauncher(options Options) (*launcher, error) {
 		if u.env.Network, err = newNetwork(u.logPath("network")); err != nil {
 			return nil, err
 		}
+		u.networkReady = newFuture[struct{}]()
 	}
 	for n := range options.Clusters + len(options.ExtraClusters) {
 		if err := u.addCluster(n); err != nil {

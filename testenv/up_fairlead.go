@@ -93,6 +93,9 @@ func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) e
 	}
 	address := bridge.Agents
 	if u.env.Network != nil {
+		if _, err := u.networkReady.get(ctx); err != nil {
+			return err
+		}
 		address = u.env.Network.Address
 	}
 	agent := &agentComponent{
