@@ -16,6 +16,8 @@ var stepTests = []stepTest{
 	{"another field manager applied", "../../agent/internal/execute/property_test.go", "TestHistories_MatchKubectl"},
 	{"custom resources or autoscalers", "../../bridge/internal/core/readiness/policy_test.go",
 		"TestForRollouts_WaitsWithoutOptIn"},
+	{"hotfixes that only add a field", "../groups/sync_on_connect_test.go",
+		"TestSyncOnConnect_CopiesOnlyVerifiedReleaseOfOtherMembers"},
 	{"may not list pods", "../../bridge/internal/group/soak_test.go",
 		"TestRollout_FailsMemberWhosePodsCannotBeListed"},
 	{"kubectl --timeout` on a group", "../../bridge/internal/group/timeout_test.go",

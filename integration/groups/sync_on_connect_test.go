@@ -70,7 +70,12 @@ func joiningCases() map[string]joiningCase {
 			f.deploy("1", "")
 			f.changeOthers("", "delete deployment web")
 		}},
-		"extended": {status: disagreement, change: func(f joiningFixture) {
+		"edited": {status: disagreement, change: func(f joiningFixture) {
+			f.deploy("1", "")
+			f.changeOthers("", `patch deployment web -p `+
+				`{"spec":{"template":{"spec":{"containers":[{"name":"app","image":"web:hotfix"}]}}}}`)
+		}},
+		"extended": {status: "!behind", image: "web:1", change: func(f joiningFixture) {
 			f.deploy("1", "")
 			f.changeOthers("", `patch deployment web -p `+
 				`{"spec":{"template":{"spec":{"containers":[{"name":"app","env":[{"name":"FIX","value":"1"}]}]}}}}`)
@@ -125,7 +130,7 @@ func TestSyncOnConnect_CopiesOnlyVerifiedReleaseOfOtherMembers(t *testing.T) {
 		f.expectField("deployments", ".items[*].spec.template.spec.containers[0].image", c.image)
 	}
 
-	for _, name := range []string{"deleted", "extended"} {
+	for _, name := range []string{"deleted", "edited"} {
 		fixtureFor(name).sync("", 1, "no other member runs it", "cannot be synced completely: demo")
 		fixtureFor(name).expectField("deployments", ".items[*].metadata.name", "")
 	}
