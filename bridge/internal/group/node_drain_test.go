@@ -61,9 +61,11 @@ func TestChecks_OutlastTheirTimeoutForAnExpectedAgent(t *testing.T) {
 		w.expect(t, webKey, "1 - -", imageField)
 	})
 	runWithSoak(t, "soak", func(t *testing.T, w *fixture) {
-		ended := w.start(t, deployStage(applyWeb("1")).inPipeline("p:1:1"))
+		s := deployStage(applyWeb("1")).inPipeline("p:1:1")
+		ended := w.start(t, s)
 		w.drain("shop-00")
 		time.Sleep(drainDuration)
+		expectText(t, w.storedSummary(s), `"soak paused: deployment web: the agent is not connected"`)
 		w.expect(t, webKey, "1 - -", imageField)
 		expectText(t, <-ended, "")
 	})

@@ -94,7 +94,7 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]k
 	for _, pod := range pods {
 		isResized, a := c.findResizes(ctx, key, pod)
 		if a.IsTemporary() || a.IsTransient() {
-			return nil, unknownHealth(a.ToProblem(nil, false).WithPrefix(t.Ref.String() + ": cannot list events: "))
+			return nil, unknownHealth(a.ToPollProblem(false).WithPrefix(t.Ref.String() + ": cannot list events: "))
 		}
 		for _, container := range runningContainerStatuses(pod) {
 			name := container.StringField("name")
@@ -115,7 +115,7 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]k
 
 func podListProblem(workload kube.Ref, list member.Result) rollout.Problem {
 	return rollout.Problemf(list.ReasonCode(), "%s: cannot list pods to check them for restarts: %s", workload,
-		list.ToProblem(nil, false).Reason)
+		list.ToPollProblem(false).Reason)
 }
 
 // restartKey returns the key of a container in history.SoakedObject.Restarts.

@@ -34,7 +34,7 @@ func (c *Checker) checkReplicas(ctx context.Context, step plan.Step, t *history.
 		return success
 	}
 	if !a.OK() && !a.FailedWith("Forbidden") {
-		return unknownHealth(a.ToProblem(nil, false).WithPrefix(t.Ref.String() + ": cannot find its autoscaler: "))
+		return unknownHealth(a.ToPollProblem(false).WithPrefix(t.Ref.String() + ": cannot find its autoscaler: "))
 	}
 	return rollout.Result{Code: rollout.Conflict, Problem: rollout.Problemf(reasoncode.ConcurrentChange,
 		"%s was scaled down to %d replicas", t.Ref, replicasOf(live))}

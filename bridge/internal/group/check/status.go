@@ -109,7 +109,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		if time.Until(deadline) < member.RetryInterval {
 			<-ctx.Done()
 		}
-		reason := t.Ref.String() + ": " + a.ToProblem(nil, step.MayTouchSecret).Reason
+		reason := t.Ref.String() + ": " + a.ToPollProblem(step.MayTouchSecret).Reason
 		return objectStatus{problem: rollout.Problem{ReasonCode: a.ReasonCode(), Reason: reason}}
 	}
 

@@ -104,6 +104,16 @@ func (a *Result) ToProblem(op *linkv1.Operation, secret bool) rollout.Problem {
 	return p
 }
 
+// ToPollProblem is like ToProblem, for a read that a check repeats. The status of a changed member shows the reason, so
+// the reason for a missing agent must not say that a command was not started, or have an age that becomes outdated.
+func (a *Result) ToPollProblem(secret bool) rollout.Problem {
+	disconnected, isDisconnected := errors.AsType[*operations.DisconnectedError](a.Err)
+	if isDisconnected && len(disconnected.OtherBridgesWithAgent) == 0 {
+		return rollout.Problemf(reasoncode.Disconnected, "the agent is not connected")
+	}
+	return a.ToProblem(nil, secret)
+}
+
 // ReasonCode returns the code of the failure.
 func (a *Result) ReasonCode() reasoncode.Code {
 	switch failures := a.Outcome.GetFailures(); {

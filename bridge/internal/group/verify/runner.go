@@ -119,7 +119,7 @@ func (j *jobRun) poll(ctx context.Context) rollout.Result {
 	}
 	switch live, read := j.Client.GetObject(ctx, j.Action.Member, get); {
 	case !read.OK():
-		return pending(read.ToProblem(nil, false).WithPrefix("cannot be read: "))
+		return pending(read.ToPollProblem(false).WithPrefix("cannot be read: "))
 	case live != nil:
 		j.wasCreated, j.resourceVersion = true, live.ResourceVersion()
 		return j.assess(ctx, live, read.Outcome.GetCauses())

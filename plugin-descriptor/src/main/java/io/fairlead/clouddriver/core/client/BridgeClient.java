@@ -336,9 +336,12 @@ public final class BridgeClient {
         return null;
       }
       String code = error.path("code").asText();
-      String text = "the bridge rejected the request: " + error.path("message").asText() + " (" + code + ")";
-      throw "unavailable".equals(code) ? new NotStartedException(text, null)
-          : new RejectedException(text, "resource_exhausted".equals(code));
+      String detail = error.path("message").asText();
+      if ("unavailable".equals(code)) {
+        throw new NotStartedException("the bridge is unavailable: " + detail, null);
+      }
+      throw new RejectedException("the bridge rejected the request: " + detail + " (" + code + ")",
+          "resource_exhausted".equals(code));
     }
 
     /** Reads the rest of the response after its last message, so that the connection can be reused. */
