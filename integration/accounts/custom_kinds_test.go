@@ -148,9 +148,10 @@ func (f kindsFixture) testOperations(t *testing.T, account, scope string) {
 	if scope == "Namespaced" {
 		namespace = "kube-public"
 	}
+	// The group would otherwise soak the new resource for a minute.
+	metadata := map[string]any{"name": account, "annotations": map[string]any{"fairlead.io/wait": "false"}}
 	deploy := testenv.Deploy(account, "kinds",
-		map[string]any{"apiVersion": customGroup + "/v1", "kind": "Widget",
-			"metadata": map[string]any{"name": account}})
+		map[string]any{"apiVersion": customGroup + "/v1", "kind": "Widget", "metadata": metadata})
 	deploy["deployManifest"].(map[string]any)["namespaceOverride"] = "kube-public"
 	run(deploy)
 	run(testenv.Op{"patchManifest": map[string]any{"account": account, "location": namespace, "manifestName": name,
