@@ -29,7 +29,7 @@ func TestExitCode_HasTheDocumentedValues(t *testing.T) {
 		"not found":               {connect.NewError(connect.CodeNotFound, failure), 5},
 		"invalid argument":        {connect.NewError(connect.CodeInvalidArgument, failure), 2},
 		"failed check":            {&cmdutil.ExitError{Code: cmdutil.ExitCheckFailed}, 6},
-		"data after an uninstall": {&cmdutil.ExitError{Code: uninstallcmd.ExitDataRemains}, 2},
+		"data after an uninstall": {uninstallcmd.ExitDataRemains, 2},
 	} {
 		o := &cmdutil.Options{ArgsValidated: true}
 		if got := o.ExitCode(o.ExplainError(test.err)); got != test.want {
