@@ -85,7 +85,7 @@ func (o *Operations) handleOutcome(now time.Time, s *operationSession, op *openO
 		}
 		op.rejectionsByInstance[s.instance] = outcome
 		o.markNotStarted(op)
-		if op.canceled || o.pickSession(now, op) == nil && !outcome.GetLeaving() {
+		if !o.shouldReassign(now, op, outcome) {
 			o.finish(op, outcome, false)
 			return
 		}
@@ -101,4 +101,13 @@ func (o *Operations) handleOutcome(now time.Time, s *operationSession, op *openO
 	default:
 		o.finish(op, outcome, false)
 	}
+}
+
+// shouldReassign reports whether an operation that an agent did not start is still wanted, and another agent can take
+// it now or after the leaving agent has been replaced.
+func (o *Operations) shouldReassign(now time.Time, op *openOperation, rejection *linkv1.Outcome) bool {
+	if op.canceled {
+		return false
+	}
+	return o.pickSession(now, op) != nil || rejection.GetLeaving()
 }
