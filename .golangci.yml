@@ -54,7 +54,6 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/admin/adminclient$
             - github.com/fairlead/fairlead/bridge/internal/admin$
             - github.com/fairlead/fairlead/bridge/internal/admin/apierror$
-            - github.com/fairlead/fairlead/bridge/internal/base/legacy$
             - github.com/fairlead/fairlead/bridge/internal/base/problem$
             - github.com/fairlead/fairlead/bridge/internal/core/identity$
             - github.com/fairlead/fairlead/bridge/internal/admin/join$

@@ -41,7 +41,8 @@ func (b *rejectingBridge) Session(stream agentv1.AgentService_SessionServer) err
 		}
 		if frame.GetHello() != nil {
 			send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
-				Capability: uint32(link.Current), CatsFormat: cats.Format, SessionSecret: "secret",
+				Capability: uint32(link.Current), MaximumFrameBytes: link.MaxFrameBytes,
+				CatsFormat: cats.Format, SessionSecret: "secret",
 				HeartbeatIntervalMs: 15_000, SilenceMs: 600_000, InventoryCredit: 1 << 20, MaximumBodyBytes: 1 << 20,
 				AcceptsProblemReports: true}}})
 		}

@@ -68,11 +68,7 @@ func (a *adminPart) newServer() (*admin.Server, error) {
 	}
 	a.agentUpgrader = &agentupgrade.Upgrader{BridgeName: a.Config.Name, BridgeVersion: Version(),
 		Directory: a.Directory, Accounts: a.accountDeclarations, Runner: a.Runner,
-		CheckFreeze: a.Freezes.Check, Store: a.Store, Log: a.Log,
-		SetsCacheFields: func(name string) bool {
-			account, _ := a.Registry.Get(name)
-			return account.Facts.GetCacheFields() != ""
-		}}
+		CheckFreeze: a.Freezes.Check, Store: a.Store, Log: a.Log}
 	agentsAPI := &agentsapi.AgentsHandler{
 		BridgeName: a.Config.Name,
 		Version:    a.Version,
@@ -237,7 +233,7 @@ func (a *adminPart) newStatusAPI(accounts statusapi.AccountObserver) *statusapi.
 		Release:   release.Current().Tag(),
 		StartedAt: a.StartedAt,
 		Monitor:   a.statusMonitor,
-		Ownership: a.migrations.ownership,
+
 		Manifests: &status.ManifestChecker{Store: a.Store, Keyring: a.Keyring},
 		SupportCollector: &support.Collector{
 			Config:    a.Config,

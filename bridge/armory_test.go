@@ -51,7 +51,7 @@ func TestArmory_AccountsStayPausedWhileArmoryServesThem(t *testing.T) {
 	// The agent is notified before the API shows the pause, and before the bridge has stored the session.
 	b.WaitFor("the account is shown as connected and paused", func() bool {
 		_, response = b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"moved-a"}`)
-		return strings.Contains(response, `"detailedState":"paused"`)
+		return strings.Contains(response, `"state":"paused"`)
 	})
 	for _, want := range []string{"beside-armory", "avoid duplicate resources", "disable the Armory plugin",
 		"fairlead account resume moved-a"} {

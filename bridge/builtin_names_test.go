@@ -14,9 +14,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // usedByBuiltIn is part of every rejection, and of the reason why an agent waits.
@@ -72,10 +72,15 @@ func opsAccount(name string) string {
 	return fmt.Sprintf(`{"name":%q,"provider":"kubernetes","access":{"permissions":{"READ":["Ops"],"WRITE":["Ops"]}}}`, name)
 }
 
-// expectVerdict waits for a verdict whose reason contains want, or is empty if want is.
+// expectVerdict waits for a verdict whose reason contains want, or is empty if want is. Meanwhile, the agent
+// fails every handover check.
 func expectVerdict(t *testing.T, a *bridgetest.Agent, want string) {
 	t.Helper()
 	a.WaitForFrame(fmt.Sprintf("a verdict with reason %q", want), func(f *linkv1.SessionDown) bool {
+		if check := f.GetHandoverCheck(); check != nil {
+			a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_HandoverCheckResult{
+				HandoverCheckResult: &linkv1.HandoverCheckResult{Id: check.GetId(), Problem: "unreachable"}}})
+		}
 		v := f.GetVerdict()
 		return v != nil && (v.GetReason() == "") == (want == "") && strings.Contains(v.GetReason(), want)
 	})
@@ -83,7 +88,8 @@ func expectVerdict(t *testing.T, a *bridgetest.Agent, want string) {
 
 func redeclareProd(a *bridgetest.Agent, roles ...string) {
 	a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
-		Accounts: []*linkv1.Account{{Name: "prod", RequiredGroupMembership: roles}}}}})
+		Accounts: []*linkv1.Account{{Name: "prod", RequiredGroupMembership: roles, Cluster: fakeplugin.Cluster{}.IDs(),
+			DefaultNamespace: "default", Metrics: true}}}}})
 }
 
 func expectAdminResponse(t *testing.T, b *bridgetest.Bridge, method, request string, wantCode int, want ...string) {
@@ -130,7 +136,7 @@ func TestBuiltInNames_WaitingAgentIsNotDisconnected(t *testing.T) {
 		_, text := b.Get("http://" + b.Config.Metrics.Address + "/metrics")
 		return strings.Contains(text, `fairlead_bridge_accounts{state="waiting"} 1`)
 	})
-	for _, want := range []string{`"degraded"`, "agent claimant is waiting"} {
+	for _, want := range []string{`"health":"waiting"`, "agent claimant is waiting"} {
 		expectAdminResponse(t, b, "GetAccount", `{"name":"prod"}`, http.StatusOK, want)
 	}
 }
@@ -152,10 +158,15 @@ func TestBuiltInNames_CachedRowsProtectUnreportedAccount(t *testing.T) {
 
 func TestBuiltInNames_ReplacementNeedsApproval(t *testing.T) {
 	t.Parallel()
-	b := startWithBuiltIn(t, bridgetest.NewConfig(t, storetest.Migrated(t).DSN), opsAccount("prod"))
+	b := startWithBuiltIn(t, bridgetest.NewConfig(t, storetest.Migrated(t).DSN))
+	b.RunFakePlugin(fakeplugin.Options{Configured: []map[string]any{{"name": "prod",
+		"permissions": map[string]any{"READ": []any{"ops"}, "WRITE": []any{"ops"}}}}})
+	b.WaitFor("the built-in account is reported", func() bool {
+		_, body := b.Post("/fairlead.admin.v1.AdminService/Diagnose", "{}")
+		return strings.Contains(body, "no account or group has the name of a built-in account")
+	})
 	const prod, join = `{"name":"prod"}`, `{"accounts":["prod"],"declaredPermissions":{"read":["ops"]}}`
 	hello := bridgetest.NewHello("wildcard", "prod")
-	hello.Capability = uint32(link.HandoverChecks - 1) // The agent and the plugin are those of 0.5.0.
 	agent := b.ConnectAgent(hello)
 	expectVerdict(t, agent, usedByBuiltIn)
 	expectAdminResponse(t, b, "CreateToken", join, http.StatusConflict, "allow-replacement prod")

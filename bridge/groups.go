@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pluginapi"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // groupPart holds the components that serve groups.
@@ -88,10 +87,9 @@ func newGroups(c *core.Core, definitions *registry.Registry, breaker *registry.C
 	}
 	return group.New(group.Options{
 		Directory: &registry.Directory{
-			Accounts:           c.Dispatcher.Accounts,
-			Specs:              definitions.Specs,
-			Owners:             c.Trust.AgentAuthenticator(),
-			RequireNamedOwners: c.Config.Accounts.RequireNamedOwners,
+			Accounts: c.Dispatcher.Accounts,
+			Specs:    definitions.Specs,
+			Owners:   c.Trust.AgentAuthenticator(),
 			IsBuiltInName: func(name string) bool {
 				return c.Registry.BuiltIn().IsContested(store.ReservationKey{Name: name, IsGroup: true})
 			},
@@ -104,12 +102,6 @@ func newGroups(c *core.Core, definitions *registry.Registry, breaker *registry.C
 				}
 				slices.Sort(processes)
 				return slices.Compact(processes)
-			},
-			AgentCapabilities: func(account string) (levels []link.Capability) {
-				for _, s := range sessionsOf(account) {
-					levels = append(levels, link.Capability(s.Capability))
-				}
-				return levels
 			},
 			MaxOperations: c.MaxOperations,
 		},

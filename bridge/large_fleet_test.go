@@ -40,8 +40,8 @@ func seedLargeFleet(b *testing.B, d *storetest.DB) {
 			accounts = append(accounts, name, name, declaration, facts, name)
 			tokens = append(tokens, name, fmt.Appendf(nil, "%32s", name), `["`+name+`"]`)
 			agents = append(agents, store.Agent{SessionID: name, BridgeName: "other", Name: name, HasAgentRow: true,
-				Version: "v0.5.0", Capability: 5,
-				Accounts: []string{name}, DescriptionJSON: `{"name":"` + name + `","version":"v0.5.0","capability":5}`})
+				Version: "v1.0.0", Capability: 6,
+				Accounts: []string{name}, DescriptionJSON: `{"name":"` + name + `","version":"v1.0.0","capability":6}`})
 		}
 		d.Exec(b, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision) VALUES `+
 			strings.Repeat(`,(?, ?, ?, ?, ?, 1, FALSE, 1)`, batchSize)[1:], accounts...)

@@ -10,20 +10,18 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/inspect"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/migration"
-	"github.com/fairlead/fairlead/bridge/internal/migrate/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/pluginapi"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/scan"
 	"github.com/fairlead/fairlead/proto/cats"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
-// migrationPart holds the components that move accounts to agents from the built-in provider, the Armory Scale Agent or
-// an older release. It implements core.Migrations.
+// migrationPart holds the components that move accounts to agents from the built-in provider or the Armory Scale Agent.
+// It implements core.Migrations.
 type migrationPart struct {
 	core        *core.Core
 	scanner     *scan.Scanner
 	handover    *handover.Service
-	ownership   *ownership.Reconciler
 	inspections *inspect.Queue
 	inspector   *inspect.Inspector
 }
@@ -39,14 +37,13 @@ func attachMigrations(c *core.Core) *migrationPart {
 		core:        c,
 		scanner:     scan.New(scanOptions(c)),
 		handover:    newHandover(c, inspector),
-		ownership:   newTeamOwnership(c),
 		inspections: inspections.Local,
 		inspector:   inspector,
 	}
 
 	procedures := &pluginapi.Handler{Scanner: m.scanner, Inspections: inspections, Stopping: c.Plugin.Stopping()}
 	c.AttachMigrations(m, procedures, procedures)
-	c.AddTasks(core.UntilStopped, m.scanner.Run, m.ownership.Run)
+	c.AddTasks(core.UntilStopped, m.scanner.Run)
 	c.AddTasks(core.UntilDrain, m.handover.Run)
 	return m
 }
@@ -58,10 +55,6 @@ func (m *migrationPart) CheckDefinition(ctx context.Context, request dynamic.Cha
 
 func (m *migrationPart) IsSealed(ctx context.Context, account string) (bool, error) {
 	return m.scanner.HasKubeconfigReference(ctx, account)
-}
-
-func (m *migrationPart) IsOlderTeamToken(subject string) bool {
-	return m.ownership.IsOlderTeamToken(subject)
 }
 
 func (m *migrationPart) RegisterPeer(server grpc.ServiceRegistrar) {
@@ -80,17 +73,6 @@ func newHandover(c *core.Core, inspector *inspect.Inspector) *handover.Service {
 		Rejections: c.RejectionTracker.List,
 		Log:        c.Log,
 	})
-}
-
-// newTeamOwnership creates the reconciler that returns the accounts of release 0.4.0 to their teams.
-func newTeamOwnership(c *core.Core) *ownership.Reconciler {
-	return &ownership.Reconciler{
-		Store:           c.Store,
-		DynamicAccounts: c.DynamicAccounts,
-		NewestTeamToken: func() int64 { return c.Trust.Tokens().NewestTeamToken() },
-		OnChange:        func() { c.Sessions.ReevaluateAccounts() },
-		Log:             c.Log,
-	}
 }
 
 // scanOptions returns the options for scanning Clouddriver's accounts.

@@ -54,7 +54,7 @@ func TestProblems_ShowWrongPluginSecretOnEveryBridge(t *testing.T) {
 	b.WaitFor("the first bridge lists the problem of the second", func() bool {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+second.Plugin.Address, nil)
 		must.NoError(t, err)
-		request.Header = http.Header{"User-Agent": {"fairlead-plugin/0.4.0"}, "Content-Type": {"application/json"},
+		request.Header = http.Header{"User-Agent": {"fairlead-plugin/0.7.0"}, "Content-Type": {"application/json"},
 			"Authorization": {"Bearer wrong"}}
 		response, err := http.DefaultClient.Do(request)
 		must.NoError(t, err)

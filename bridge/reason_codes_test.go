@@ -29,7 +29,7 @@ func TestAdminAPI_ProblemsHaveReasonCodes(t *testing.T) {
 		}
 	}
 	b.ConnectFakePlugin()
-	expect("GetStatus", "{}", `"problemCodes":["NoMembers"]`)
+	expect("GetStatus", "{}", `"reasonCode":"NoMembers"`)
 	expect("Diagnose", "{}", `"reasonCode":"NoMembers"`)
 
 	b.WaitFor("the scan fails", func() bool { return strings.Contains(call("ListDynamicAccounts", "{}"), `"problem"`) })

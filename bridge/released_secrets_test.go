@@ -33,7 +33,7 @@ func afterRedaction(install, recorded string) string {
 	return "Failed or unknown result, check the resource " + omitted
 }
 
-// verifySecretScrubbed checks that no API response and, once the scrub has run, no table holds plantedSecret.
+// verifySecretScrubbed checks that no API response and no table holds plantedSecret.
 func verifySecretScrubbed(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install string) {
 	dump, err := os.ReadFile(filepath.Join(install, "dump.sql"))
 	must.NoError(t, err)
@@ -52,8 +52,8 @@ func verifySecretScrubbed(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, i
  WHERE table_schema = `+d.Pick("DATABASE() AND data_type REGEXP 'char|text|json|blob|binary'",
 		"current_schema() AND data_type ~ 'char|text|bytea'")) {
 		table, column, _ := strings.Cut(name, ".")
-		b.WaitFor(name+" does not hold the Secret value", func() bool {
-			return d.CountRows(t, table, fmt.Sprintf(contains, column), plantedSecret) == 0
-		})
+		if d.CountRows(t, table, fmt.Sprintf(contains, column), plantedSecret) > 0 {
+			t.Errorf("%s holds the Secret value", name)
+		}
 	}
 }

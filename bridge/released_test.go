@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -62,17 +64,49 @@ func TestUpgrade_ReadsWhatAReleaseStored(t *testing.T) {
 		t.Fatal("there is no install")
 	}
 	for _, dump := range installs {
-		t.Run(filepath.Dir(dump), func(t *testing.T) {
+		install := filepath.Dir(dump)
+		t.Run(install, func(t *testing.T) {
 			t.Parallel() // Most of the time is spent waiting.
-			verifyInstall(t, filepath.Dir(dump))
+			verifyInstall(t, install, loadInstall(t, install))
+		})
+		t.Run(install+" interrupted", func(t *testing.T) {
+			t.Parallel()
+			d := loadInstall(t, install)
+			migrateWithInterruptions(t, d)
+			verifyInstall(t, install, d)
 		})
 	}
 }
 
-func verifyInstall(t *testing.T, install string) {
+// loadInstall returns the database of an install whose bridges have stopped.
+func loadInstall(t *testing.T, install string) *storetest.DB {
 	d := newInstallDatabase(t, install)
 	loadDump(t, d, filepath.Join(install, "dump.sql"))
-	c := bridgetest.NewConfig(t, pinClock(t, d, install))
+	d.Exec(t, "UPDATE fairlead_bridge SET heartbeat = heartbeat - ?", store.BridgeHeartbeatTimeout.Milliseconds()*2)
+	d.DSN = pinClock(t, d, install)
+	return d
+}
+
+// migrateWithInterruptions starts one store after another. Each loses its connection one statement later than the
+// previous store, and then stops, until one completes the migration.
+func migrateWithInterruptions(t *testing.T, d *storetest.DB) {
+	proxy := d.NewFaultProxy(t)
+	const maxAttempts = 500
+	for statement := 1; statement <= maxAttempts; statement++ {
+		proxy.InjectFault(statement, storetest.Fault{DisconnectAfterExecution: true})
+		s, err := store.Open(store.Options{DSN: proxy.DB.DSN, Log: slog.New(slog.DiscardHandler)})
+		must.NoError(t, err)
+		err = s.Migrate(t.Context())
+		_ = s.Close() // The proxy has closed a connection.
+		if err == nil && len(proxy.Statements()) < statement {
+			return
+		}
+	}
+	t.Fatalf("the migration is incomplete after %d attempts", maxAttempts)
+}
+
+func verifyInstall(t *testing.T, install string, d *storetest.DB) {
+	c := bridgetest.NewConfig(t, d.DSN)
 	key, err := os.ReadFile(filepath.Join(install, "key"))
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +126,8 @@ func verifyInstall(t *testing.T, install string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := protojson.Unmarshal(content, recorded); err != nil {
+		lenient := protojson.UnmarshalOptions{DiscardUnknown: true} // Responses are not stored, and can lose fields.
+		if err := lenient.Unmarshal(content, recorded); err != nil {
 			t.Fatalf("%s: cannot parse the recorded response: %v", file, err)
 		}
 		code, body := b.Post("/fairlead.admin.v1.AdminService/"+method, request)
@@ -153,6 +188,14 @@ func verifyInstall(t *testing.T, install string) {
 
 	var audit, auditNow adminv1.ListAuditResponse
 	fetch("audit.json", "ListAudit", `{"limit":1000}`, &audit, &auditNow)
+	for _, e := range auditNow.GetEntries() {
+		if e.GetOutcomeCode() == "" {
+			t.Errorf("audit entry %d has no outcome code", e.GetId())
+		}
+		if isBefore040(install) { // The migration adds these fields.
+			e.OutcomeCode, e.DryRun, e.NoWait, e.RolloutId = "", false, false, ""
+		}
+	}
 	checkPreserved(t, audit.GetEntries(), auditNow.GetEntries(), func(e *adminv1.AuditEntry) string {
 		return fmt.Sprint("entry ", e.GetId())
 	}, nil)

@@ -25,8 +25,9 @@ func (p apiUser) expect(want int, endpoint, body string) {
 
 func (f teamFixture) addForeignGroups() {
 	f.t.Helper()
-	for _, group := range []string{`{"name":"foreign-prod","accounts":["*"],"labels":{"env":"prod"}}`,
-		`{"name":"foreign-eu","accounts":["*"],"zones":["eu"]}`,
+	for _, group := range []string{`{"name":"foreign-prod","accounts":["*"],"except":["team-b-*"],
+"labels":{"env":"prod"}}`,
+		`{"name":"foreign-eu","accounts":["*"],"except":["team-b-*"],"zones":["eu"]}`,
 		`{"name":"foreign-edge","accounts":["*-edge"]}`,
 		`{"name":"team-a-dev","accounts":["team-a-*"],"labels":{"env":"dev"}}`} {
 		if code, body := f.operator.post("SetGroup", fmt.Sprintf(`{"definition":%q}`, group)); code != http.StatusOK {

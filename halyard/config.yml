@@ -51,7 +51,7 @@ deploymentEnvironment:
           # FAIRLEAD_DATABASE_CA_FILE: /etc/fairlead/database-ca
           FAIRLEAD_KEY_FILE: /etc/fairlead/key
           FAIRLEAD_PLUGIN_SECRET_FILE: /var/run/fairlead/secret
-          FAIRLEAD_PLUGIN_OUTLIVE: 11m
+          FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT: 11m
           FAIRLEAD_ADMIN_ADDRESS: ":8082"
           FAIRLEAD_ADMIN_TOKEN_FILE: /var/run/fairlead/admin-token
           # Not port 8008, which Spinnaker's monitoring daemon uses.

@@ -217,9 +217,7 @@ type agentComponent struct {
 	permissions       Permissions
 	// hasOneTimeToken makes the agent store its certificate, because it cannot enroll again.
 	hasOneTimeToken bool
-	// reducesRows is false if the program may predate kubernetes.cacheFields.
-	reducesRows bool
-	configure   func(config map[string]any) // optional final changes to the configuration
+	configure       func(config map[string]any) // optional final changes to the configuration
 }
 
 func (a *agentComponent) file(name string) string { return filepath.Join(a.dir, name) }
@@ -257,9 +255,6 @@ func (a *agentComponent) config(pin string) map[string]any {
 	if a.hasOneTimeToken {
 		auth := config["clouddriver"].(map[string]any)["auth"].(map[string]any)
 		auth["certificateFile"] = a.file("certificate.pem")
-	}
-	if a.reducesRows {
-		config["kubernetes"].(map[string]any)["cacheFields"] = "reduced" // as in a new installation
 	}
 	if a.configure != nil {
 		a.configure(config)

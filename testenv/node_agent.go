@@ -22,9 +22,7 @@ func VersionedAgent(t testing.TB, commit, version string) string {
 		cache = releaseCache(t, commit)
 	}
 	program := build.Agent()
-	// Releases up to 0.4.0 read their version from the second variable.
-	program.Flags = release.Build("v"+version).LinkerFlag() +
-		" -X github.com/fairlead/fairlead/agent.version=v" + version
+	program.Flags = release.Build("v" + version).LinkerFlag()
 	path, err := cache.Go(t.Context(), program)
 	if err != nil {
 		t.Fatal(err)

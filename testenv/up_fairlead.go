@@ -101,7 +101,7 @@ func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) e
 	agent := &agentComponent{
 		name: name, dir: u.file(name), log: u.logPath(name), port: c.agentPorts[2*i], metricsPort: c.agentPorts[2*i+1],
 		bridgeAddress: address, account: c.name, configure: u.options.ConfigureAgent,
-		permissions: u.options.accountPermissions(c.name), reducesRows: u.options.Programs[AgentProgram] == "",
+		permissions:     u.options.accountPermissions(c.name),
 		hasOneTimeToken: u.options.OneTimeTokens,
 	}
 	token, pin, err := createEnrollmentToken(ctx, bridge, agent.tokenRequest())

@@ -104,7 +104,7 @@ func (s *fixture) testBridgeDefaults(t *testing.T) {
 	before := s.relistCounts(ctx)
 	logOffset := len(readLog(t, s.Agents[0].Log))
 	config["accounts"] = map[string]any{"policies": []any{map[string]any{"accounts": []any{"vault*"},
-		"logLevel": "debug", "limits": map[string]any{"operationsAtOnce": 1, "requestsPerSecond": 50}}}}
+		"logLevel": "debug", "limits": map[string]any{"maxConcurrentOperations": 1, "requestsPerSecond": 50}}}}
 	must.NoError(t, writeConfig(file, config))
 	start := time.Now()
 	must.NoError(t, testenv.Wait(ctx, func(context.Context) error {

@@ -45,8 +45,8 @@ type bindingFixture struct {
 	clients    []kubernetes.Interface
 }
 
-func newBindingFixture(t *testing.T, requireApproval bool) *bindingFixture {
-	return newBindingFixtureWith(t, 1, map[string]any{"requireMoveApproval": requireApproval})
+func newBindingFixture(t *testing.T) *bindingFixture {
+	return newBindingFixtureWith(t, 1, map[string]any{})
 }
 
 // newBindingFixtureWith starts a fixture whose bridges have the given accounts section.

@@ -16,7 +16,7 @@ const vaultKubeconfig = "encryptedFile:vault!e:secret!p:clusters/second!k:kubeco
 
 func TestClusterMove_RequiresApproval(t *testing.T) {
 	t.Parallel()
-	f := newBindingFixture(t, true)
+	f := newBindingFixture(t)
 	t.Run("a kubeconfig in Vault", func(t *testing.T) {
 		f.testMove(t, "vaulted", vaultKubeconfig, func(cluster int) { f.storeKubeconfig(cluster, "binding") })
 	})
@@ -30,25 +30,6 @@ func TestClusterMove_RequiresApproval(t *testing.T) {
 	})
 	t.Run("a dynamic account", f.testDynamicMove)
 	t.Run("the agent of the former cluster is rejected", f.testFormerAgent)
-	t.Run("a new address and CA are not a move", f.testNewAddress)
-}
-
-func TestClusterMove_IsReportedIfNoApprovalIsRequired(t *testing.T) {
-	t.Parallel()
-	f := newBindingFixture(t, false)
-	f.storeKubeconfig(0, "binding")
-	f.writeAccounts(map[string]any{"name": "vaulted", "kubeconfigFile": vaultKubeconfig})
-	f.awaitCluster(t, "vaulted", 0)
-
-	f.storeKubeconfig(1, "binding")
-	f.awaitCluster(t, "vaulted", 1)
-	command := f.approvalCommand(t, "vaulted")
-	f.awaitOutput(t, "fairlead status", command, true)
-	f.awaitOutput(t, "fairlead doctor", command, true)
-	f.expectAudit(t, "vaulted", "account.move approved=false", 1)
-
-	f.run(t, command)
-	f.awaitOutput(t, "fairlead status", command, false)
 	t.Run("a new address and CA are not a move", f.testNewAddress)
 }
 

@@ -106,7 +106,7 @@ func (p *agentProcess) awaitLog(t *testing.T, text string) {
 // TestSharedToken_ClusterLifeCycle follows one name from its first cluster, through a rebuild, to its expiry.
 func TestSharedToken_ClusterLifeCycle(t *testing.T) {
 	t.Parallel()
-	f := newBindingFixtureWith(t, 2, map[string]any{"requireMoveApproval": true, "policies": []any{
+	f := newBindingFixtureWith(t, 2, map[string]any{"policies": []any{
 		map[string]any{"accounts": []string{"edge-*"}, "replaceAfter": "30s", "removeAfter": "2m"}}})
 	token := f.createToken(t, "edge-*")
 	original := f.installAgent(t, token, edgeAccount, 0, 0)

@@ -28,37 +28,19 @@ var stepTests = []stepTest{
 		"TestEvaluate_IsHealthyOnlyWithCompleteCache"},
 	{"separate copies of one", "../../agent/internal/identity/replicas_test.go", "TestSyncReplicas_FindsCopies"},
 	{"Go packages in your own program", "compat_test.go", "TestUpgrade_WithoutClouddriver"}, // It builds that commit.
-	{"Spinnaker 2026.4", "../operations/default_namespace_test.go", "TestDefaultNamespace_AppliesInEveryRelease"},
-	{"a Role had limited", "../install/joinvalues_test.go", "joinWithQuota"},
-	{"--approve freeze", "../../bridge/internal/cli/rollback_test.go", "TestRollback_NamesFreeze"},
-	{"only waiting", "../../bridge/internal/core/readiness/workload_test.go",
-		"TestAssess_AppliesOnlyTheAnnotationToAWaitingWorkload"},
-	{"`omitKinds` to limit", "../install/joinvalues_test.go", "joinAfterDenial"},
-	{"matches the text of `adopt`", "../../bridge/internal/cli/adopt_apply_test.go", "TestAdopt_ResumesAfterInterrupt"},
-	{"or `uninstall`", "../../bridge/internal/cli/uninstall_test.go",
-		"TestUninstall_ReleasesAccountsAndRestoresDatabase"},
-	{"move the undo", "../../bridge/internal/group/undo_idle_test.go",
-		"TestUndo_SucceedsWithoutChangeOnlyAfterOwnFailure"},
-	{"remove the sidecar's probes", "../install/nodesidecar_test.go", "TestQuickstart_FailedSidecarKeepsPodReady"},
-	{"kubectl rollout status", "../install/nodesidecar_test.go", "TestQuickstart_FailedSidecarKeepsPodReady"},
-	{"builds Fairlead", "../../testenv/preflight_test.go", "TestPreflight_ListsEverythingThatIsMissing"},
-	{"dynamicAccountsOnly", "steps_060_test.go", "removeIgnoredSettings"},
-	{"manager roles created", "steps_060_test.go", "replaceManagersToken"},
-	{"AGENT_CONTEXT", "steps_060_test.go", "selectAgentContext"},
-	{"add `-o json`", "steps_060_test.go", "printSecretAsJSON"},
-	{"room for one more", "../../bridge/internal/install/quota_test.go", "TestApply_NeedsRoomForOneMorePod"},
-	{"rbac.namespaces", "../install/chartrender_test.go", "TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster"},
-	{"without pruning", "../install/chartupgrade_test.go", "TestChart_LeavesOnlyRenamedClusterRolesOf050"},
-	{"--approve unchecked", "../../bridge/builtin_names_test.go", "TestBuiltInNames_ReplacementNeedsApproval"},
+	{"older than 0.7.0", "../../bridge/internal/install/upgrade/defaults_test.go",
+		"TestChecks_RejectPeersBeforeThePreviousRelease"},
+	{"An earlier name of", "../../bridge/internal/core/config/defaults_test.go", "TestLoad_RejectsRemovedNames"},
+	{"requireMoveApproval", "../../bridge/internal/core/config/defaults_test.go", "TestLoad_RejectsRemovedNames"},
+	{"Clusters that you rebuild", "../accounts/binding_test.go", "TestClusterMove_RequiresApproval"},
+	{"agents of several owners", "../../bridge/internal/cli/group_owners_test.go", "TestUnnamedOwners_AreRejected"},
+	{"health.failAfter: 0s", "../../bridge/internal/core/config/defaults_test.go", "TestLoad_HasSafeDefaults"},
+	{"summarizeAgents: false", "../../bridge/internal/core/config/defaults_test.go", "TestLoad_HasSafeDefaults"},
 	{"cacheFields: full", "../cachefields/fleet_test.go", "TestCacheFields_SwitchesManyAccounts"},
-	{".ci/run", "../../testenv/internal/testrun/tiers_test.go", "TestTier_GateHasRequiredStepsAndTestAllIncludesThem"},
-	{"VAULT_NAMESPACE", "steps_050_test.go", "removeVaultVariables"},
-	{"replace the enrollment tokens", "steps_050_test.go", "replaceTeamToken"},
-	{"grant it `SELECT`", "steps_050_test.go", "grantSelect"},
-	// These steps only apply the current manifests.
-	{"Apply the alert rules", "../monitoring/rules_test.go", "TestAlerts_FireOnlyForTheirFault"},
-	{"With Istio", "../../bridge/internal/install/istio_test.go",
-		"TestIstio_LeavesAgentPortInMeshForUpgradeAndPlaintext"},
+	{"rbac.namespaces: []", "../install/chartrender_test.go", "TestChart_EmptyNamespacesNeverGrantTheCluster"},
+	{"a manager role created", "../../bridge/internal/core/store/convert_test.go",
+		"TestConversion_GivesTokensTheLimitsOfTheirCreators"},
+	{"detailedState", "../../bridge/internal/cli/move_states_test.go", "TestMoveStates_AreNoProblem"},
 }
 
 func TestChangelog_RequiresOnlyTestedSteps(t *testing.T) {
@@ -90,18 +72,16 @@ func TestChangelog_RequiresOnlyTestedSteps(t *testing.T) {
 	}
 }
 
-// readRequiredSteps returns the first line of each required upgrade step of the releases after 0.4.0.
+// readRequiredSteps returns the first line of each required upgrade step of the next release.
 func readRequiredSteps(t *testing.T) (steps []string) {
 	changelog, err := os.ReadFile("../../CHANGELOG.md")
 	must.NoError(t, err)
-	recent, _, _ := strings.Cut(string(changelog), "\n## 0.4.0\n")
 	var heading string
-	for line := range strings.Lines(recent) {
+	for line := range strings.Lines(string(changelog)) {
 		if strings.HasPrefix(line, "#") {
 			heading = strings.TrimSpace(line)
 		}
-		isRequired := heading == "### Act if you use…" || heading == "### Required upgrade steps"
-		if isRequired && strings.HasPrefix(line, "* ") {
+		if heading == "### Act if you use…" && strings.HasPrefix(line, "* ") {
 			steps = append(steps, line)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package compat tests that released binaries work with the current ones, as they must during an upgrade and a
+// Package compat tests that the previous release works with the current programs, as it must during an upgrade and a
 // rollback.
 package compat
 
@@ -43,12 +43,8 @@ var upgradeSteps = []step{
 
 // TestUpgrade_WithoutClouddriver deploys through the bridge's plugin endpoint and reads Clouddriver's tables.
 func TestUpgrade_WithoutClouddriver(t *testing.T) {
-	for _, r := range selectReleases(t) {
-		t.Run(r.version, func(t *testing.T) {
-			t.Parallel() // most of the time is spent waiting
-			upgradeAndRollBack(t, r, testenv.NoClouddriver, testenv.DefaultDatabase())
-		})
-	}
+	t.Parallel() // Most of the time is spent waiting.
+	upgradeAndRollBack(t, testenv.NoClouddriver, testenv.DefaultDatabase())
 }
 
 // TestUpgrade_WithClouddriver deploys through a Clouddriver that runs the released plugin, and reads its views.
@@ -56,83 +52,20 @@ func TestUpgrade_WithClouddriver(t *testing.T) {
 	for _, clouddriver := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run("clouddriver-"+clouddriver, func(t *testing.T) {
 			testenv.RequireClouddriver(t, clouddriver)
-			for _, r := range readReleases(t) {
-				t.Run(r.version, func(t *testing.T) {
-					upgradeAndRollBack(t, r, clouddriver, testenv.DefaultDatabase())
-				})
-			}
+			upgradeAndRollBack(t, clouddriver, testenv.DefaultDatabase())
 		})
 	}
 }
 
-// TestUpgrade_OnPostgres runs only the agents of a release whose bridges need MySQL.
 func TestUpgrade_OnPostgres(t *testing.T) {
-	for _, r := range readReleases(t) {
-		t.Run(r.version, func(t *testing.T) {
-			t.Parallel()
-			if !r.isBefore030() {
-				upgradeAndRollBack(t, r, testenv.NoClouddriver, testenv.PostgresDatabase)
-				return
-			}
-			released, current, dir := testenv.Release(t, r.commit), testenv.Programs(t), t.TempDir()
-			must.NoError(t, testenv.ReplaceSymlink(released[testenv.AgentProgram], dir, testenv.AgentProgram))
-			i := startInstall(t, testenv.Options{
-				Database: testenv.PostgresDatabase, Clouddriver: testenv.NoClouddriver, WithoutKubectl: true,
-				Cluster: testenv.EmbeddedCluster, Bridges: 2, AgentsPerCluster: 2,
-				Programs: map[string]string{testenv.AgentProgram: filepath.Join(dir, testenv.AgentProgram)},
-			}, map[string]string{current[testenv.CLIProgram]: "Connected"})
-			i.runSteps([]step{{"agent", 0, true}, {"agent", 1, true}, {"agent", 0, false}, {"agent", 1, false}},
-				dir, released, current)
-		})
-	}
+	t.Parallel()
+	upgradeAndRollBack(t, testenv.NoClouddriver, testenv.PostgresDatabase)
 }
 
-// release is a line of releases.txt.
-type release struct{ version, commit string }
-
-// isBefore030 reports whether the release predates 0.3.0, which added PostgreSQL and capitalized account states.
-func (r release) isBefore030() bool { return r.version == "0.1.0" || r.version == "0.2.0" }
-
-func readReleases(t *testing.T) (releases []release) {
-	t.Helper()
-	content, err := os.ReadFile("releases.txt")
-	must.NoError(t, err)
-	for line := range strings.Lines(string(content)) {
-		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
-		releases = append(releases, release{version, commit})
-	}
-	if len(releases) == 0 {
-		t.Fatal("releases.txt is empty")
-	}
-	return releases
-}
-
-// selectReleases returns the previous release, from which a fleet upgrades. With the full matrix, it returns
-// all releases.
-func selectReleases(t *testing.T) []release {
-	t.Helper()
-	all := readReleases(t)
-	if matrix.Full() {
-		return all
-	}
-	return all[len(all)-1:]
-}
-
-// buildRelease returns the programs of a release.
-func buildRelease(t *testing.T, version string) map[string]string {
-	t.Helper()
-	for _, r := range readReleases(t) {
-		if r.version == version {
-			return testenv.Release(t, r.commit)
-		}
-	}
-	t.Fatalf("releases.txt lacks %s", version)
-	return nil
-}
-
-// upgradeAndRollBack starts an install of a released commit and runs the upgrade steps on it.
-func upgradeAndRollBack(t *testing.T, r release, clouddriver, database string) {
-	released, current := testenv.Release(t, r.commit), testenv.Programs(t)
+// upgradeAndRollBack starts an install of the previous release and runs the upgrade steps on it.
+func upgradeAndRollBack(t *testing.T, clouddriver, database string) {
+	commit := matrix.PreviousRelease(t).Commit
+	released, current := testenv.Release(t, commit), testenv.Programs(t)
 	dir := t.TempDir()
 	options := testenv.Options{
 		Database: database, Clouddriver: clouddriver, WithoutKubectl: clouddriver == testenv.NoClouddriver,
@@ -143,13 +76,9 @@ func upgradeAndRollBack(t *testing.T, r release, clouddriver, database string) {
 		options.Programs[program] = filepath.Join(dir, program)
 	}
 	if clouddriver != testenv.NoClouddriver {
-		options.Programs[testenv.PluginProgram] = testenv.ReleasePlugin(t, r.commit)
+		options.Programs[testenv.PluginProgram] = testenv.ReleasePlugin(t, commit)
 	}
-	clis := map[string]string{released[testenv.CLIProgram]: "Connected", current[testenv.CLIProgram]: "Connected"}
-	if r.isBefore030() {
-		clis[released[testenv.CLIProgram]] = "connected"
-	}
-	i := startInstall(t, options, clis)
+	i := startInstall(t, options, []string{released[testenv.CLIProgram], current[testenv.CLIProgram]})
 	i.runUpgradeCheck(current[testenv.CLIProgram])
 	i.runSteps(upgradeSteps, dir, released, current)
 }
@@ -182,14 +111,14 @@ type install struct {
 	*testenv.Env
 
 	t *testing.T
-	// clis maps the CLI of each version to the word that it prints for a connected account.
-	clis     map[string]string
+	// clis has the CLI of each version.
+	clis     []string
 	app      *scenario.Application
 	replicas int
 }
 
 // startInstall starts an environment and checks that it works.
-func startInstall(t *testing.T, options testenv.Options, clis map[string]string) *install {
+func startInstall(t *testing.T, options testenv.Options, clis []string) *install {
 	t.Helper()
 	i := &install{t: t, clis: clis, Env: testenv.UpForTest(t, options)}
 	kube, err := i.Kube(0)
@@ -228,7 +157,7 @@ func (i *install) awaitAgents() {
 }
 
 // restartUnderLoad restarts a component with its new binary while operations run. No operation may be applied twice,
-// and no row may be written, except by the backfill.
+// and no row may be written.
 func (i *install) restartUnderLoad(run, component string, n int) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 3*time.Minute)
@@ -236,7 +165,6 @@ func (i *install) restartUnderLoad(run, component string, n int) {
 	must.NoError(i.t, testenv.Wait(ctx, i.checkRolledOut))
 	_, err := i.WaitForIdleCache(ctx)
 	must.NoError(i.t, err)
-	index := i.readClusterIndex(ctx)
 	before, err := i.CacheRowsChanged(ctx)
 	must.NoError(i.t, err)
 	load, stopLoad := context.WithCancel(ctx)
@@ -249,9 +177,8 @@ func (i *install) restartUnderLoad(run, component string, n int) {
 	i.expectAtMostOnce(ctx, run, succeeded)
 	after, err := i.CacheRowsChanged(ctx)
 	must.NoError(i.t, err)
-	backfilled := map[string]int64{clustersTable: i.readClusterIndex(ctx).backfilledSince(index)}
 	for table, count := range after {
-		if count != before[table] && count != before[table]+backfilled[table] {
+		if count != before[table] {
 			i.t.Errorf("%d rows of %s were written though nothing that is cached had changed", count-before[table],
 				table)
 		}
@@ -280,7 +207,7 @@ func (i *install) runUpgradeCheck(cli string) {
 	out, err := check.CombinedOutput()
 	i.t.Logf("fairlead upgrade check:\n%s", out)
 	for _, part := range []string{"the configuration is valid for this version\n", "2 bridges are running version",
-		"2 agents are running version", "supported by this version"} {
+		"2 agents are running version", "supported by this version", "now fails a stage after 5m"} {
 		if err != nil || !strings.Contains(string(out), part) {
 			i.t.Errorf("got error %v, want success and %q", err, part)
 		}
@@ -391,10 +318,10 @@ func (i *install) expectWorking(revision string) {
 		if err := i.execute(ctx, n, "", "-o", "json", "--namespace=compat", "get", "configMap", "-l=a=b"); err != nil {
 			i.t.Errorf("%s: by bridge %d: %v", revision, n, err)
 		}
-		for cli, connected := range i.clis {
-			list := exec.CommandContext(ctx, cli, "accounts", "list", "--bridge", i.Bridges[n].Admin, "--token-file",
+		for _, cli := range i.clis {
+			list := exec.CommandContext(ctx, cli, "account", "list", "--bridge", i.Bridges[n].Admin, "--token-file",
 				i.Bridges[n].AdminTokenFile)
-			if out, err := list.CombinedOutput(); err != nil || !strings.Contains(string(out), connected) {
+			if out, err := list.CombinedOutput(); err != nil || !strings.Contains(string(out), "Connected") {
 				i.t.Errorf("%s: %s at bridge %d: %v: %s", revision, cli, n, err, out)
 			}
 		}

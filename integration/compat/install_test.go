@@ -3,8 +3,10 @@ package compat
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -13,29 +15,19 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// The test follows docs/guides/upgrade.md from the output of an earlier release, on a real API server.
+const commandTimeout = 4 * time.Minute
+
+// The test follows docs/guides/upgrade.md from the output of the previous release, on a real API server.
 func TestInstall_UpgradesAndRollsBackFromEarlierOutput(t *testing.T) {
 	t.Parallel()
-	all := readReleases(t)
-	versions := []string{all[len(all)-1].version}
-	if matrix.Full() {
-		versions = append(versions, "0.5.0") // Its output has no record.
-	}
-	for _, version := range versions {
-		t.Run(version, func(t *testing.T) {
-			upgradeAndRollBackInstall(t, buildRelease(t, version)[testenv.CLIProgram])
-		})
-	}
-}
-
-func upgradeAndRollBackInstall(t *testing.T, releasedCLI string) {
+	releasedCLI := testenv.Release(t, matrix.PreviousRelease(t).Commit)[testenv.CLIProgram]
 	currentCLI, dir := testenv.Program(t, testenv.CLIProgram), t.TempDir()
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, WithoutFairlead: true})
 	must.NoError(t, os.CopyFS(dir+"/base", os.DirFS("../install/testdata/spinnaker-kustomize")))
 	variables := []string{pathWithKubectl(t, env.Kubectl), "KUBECONFIG=" + env.Clusters[0].Kubeconfig, "HOME=" + dir}
 	run := func(program string, arguments ...string) string {
 		t.Helper()
-		command := exec.CommandContext(must.Context(t, 2*commandTimeout), program, arguments...)
+		command := exec.CommandContext(must.Context(t, commandTimeout), program, arguments...)
 		command.Dir = dir
 		command.Env = variables
 		out, err := command.CombinedOutput()
@@ -71,4 +63,11 @@ func upgradeAndRollBackInstall(t *testing.T, releasedCLI string) {
 		t.Errorf("the rollback differs from the earlier installation (-want +got):\n%s", diff)
 	}
 	install(currentCLI, "upgraded-again")
+}
+
+// pathWithKubectl returns a PATH variable that finds the given kubectl first.
+func pathWithKubectl(t *testing.T, kubectl string) string {
+	dir := t.TempDir()
+	must.NoError(t, os.Symlink(kubectl, filepath.Join(dir, "kubectl")))
+	return "PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH")
 }

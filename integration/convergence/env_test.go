@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/fairlead/fairlead/integration/internal/matrix"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
@@ -51,7 +52,7 @@ type environment struct {
 }
 
 func newEnvironment(t *testing.T) *environment {
-	e := &environment{current: findPrograms(t), previous: testenv.Release(t, readLastReleaseCommit(t))}
+	e := &environment{current: findPrograms(t), previous: testenv.Release(t, matrix.PreviousRelease(t).Commit)}
 	// With this variable, the control planes are real, and their nodes simulate failing containers.
 	t.Setenv(testenv.ClusterVariable, testenv.FullCluster)
 	e.Env = testenv.UpForTest(t, testenv.Options{
@@ -61,7 +62,7 @@ func newEnvironment(t *testing.T) *environment {
 			// In polling mode, no CPU time goes into a cache that the sequences never read.
 			config["cache"] = map[string]any{"mode": "polling"}
 			// The circuit breaker would let the failures of some sequences stop the others.
-			config["accounts"] = map[string]any{"groupBrake": 0}
+			config["accounts"] = map[string]any{"circuitBreakerPercent": 0}
 			// A sequence expects its stage to end while a killed agent is still gone.
 			config["operations"] = map[string]any{"agentWaitTimeout": "15s"}
 		},
@@ -96,13 +97,6 @@ func findPrograms(t *testing.T) map[string]string {
 		programs[name] = filepath.Join(dir, name)
 	}
 	return programs
-}
-
-func readLastReleaseCommit(t *testing.T) string {
-	content, err := os.ReadFile("../compat/releases.txt")
-	must.NoError(t, err)
-	words := strings.Fields(string(content))
-	return words[len(words)-1]
 }
 
 func newClusterClient(kubeconfig string) (dynamic.Interface, error) {

@@ -63,9 +63,6 @@ func startEnvironment(t *testing.T) *testenv.Env {
 		Stock: true, Orca: true, Fiat: true,
 		ProgramEnv: []string{
 			"FAIRLEAD_HEALTH_FAIL_AFTER=" + installedFailAfter.String(),
-			"FAIRLEAD_ACCOUNTS_REQUIRE_MOVE_APPROVAL=true",
-			"FAIRLEAD_ACCOUNTS_REQUIRE_NAMED_OWNERS=true",
-			"FAIRLEAD_METRICS_SUMMARIZE_AGENTS=true",
 		},
 		Configure: func(config object) {
 			for _, account := range config["kubernetes"].(object)["accounts"].([]any) {

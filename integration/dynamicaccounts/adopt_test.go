@@ -136,7 +136,7 @@ func (o *importFixture) testAdopt(t *testing.T) {
 	}
 	start := time.Now()
 	output, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*",
-		"--wave", strconv.Itoa((len(names)+2)/3), "--watch", "2s")
+		"--wave", strconv.Itoa((len(names)+2)/3), "--soak", "2s")
 	t.Logf("%d accounts in %s, %d deploys meanwhile:\n%s", len(names), time.Since(start).Round(time.Millisecond),
 		deployed.Load(), output)
 	if err != nil || strings.Count(output, " usable after ") != 3 {
@@ -145,7 +145,7 @@ func (o *importFixture) testAdopt(t *testing.T) {
 	for _, name := range names {
 		o.awaitServedBy(ctx, t, name, "agent")
 	}
-	if rerunOutput, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*", "--watch", "0s"); err != nil ||
+	if rerunOutput, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*", "--soak", "0s"); err != nil ||
 		!strings.Contains(rerunOutput, fmt.Sprintf("(%d already moved,", len(names))) {
 		t.Errorf("again: %v\n%s", err, rerunOutput)
 	}

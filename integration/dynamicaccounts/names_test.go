@@ -52,7 +52,7 @@ func TestBuiltInAccounts_KeepTheirCluster(t *testing.T) {
 			o.declareInSecondCluster(t, map[string]any{}, names...)
 			for _, name := range names {
 				o.expectFailure(ctx, t, used, "group", "create", name, "--accounts", s.Clusters[1].Account)
-				o.awaitOutput(ctx, t, `WRITE: ["ops"]`, "agent", "join", "--account", name, "--address", "127.0.0.1:9091")
+				o.awaitOutput(ctx, t, `WRITE: ["ops"]`, "agent", "join", "--account", name, "--agent-address", "127.0.0.1:9091")
 				o.awaitOutput(ctx, t, "does not match built-in account", "account", "show", name)
 				o.expectDeployTo(ctx, t, name, 0)
 
@@ -73,7 +73,7 @@ func TestBuiltInAccounts_KeepTheirCluster(t *testing.T) {
 			o.awaitOutput(ctx, t, "on request: own-inline, prod", "doctor", "--all")
 
 			stock := s.Clusters[0].StockAccount
-			o.awaitOutput(ctx, t, " usable after ", "adopt", "--apply", "--accounts", stock, "--watch", "0s")
+			o.awaitOutput(ctx, t, " usable after ", "adopt", "--apply", "--accounts", stock, "--soak", "0s")
 			o.awaitServedBy(ctx, t, stock, "agent")
 			o.expectDeployTo(ctx, t, stock, 0)
 

@@ -60,7 +60,7 @@ func TestReturn_KeepsViewsAndDeploys(t *testing.T) {
 			t.Log("moving the accounts to the agent")
 			f.forEachCase(func(c returnCase) {
 				if c.isAdopted {
-					f.expectOutput(ctx, "adopt --apply --watch 0s --accounts "+c.account, "")
+					f.expectOutput(ctx, "adopt --apply --soak 0s --accounts "+c.account, "")
 				} else {
 					f.expectOutput(ctx, "account allow-replacement "+c.account, "")
 				}

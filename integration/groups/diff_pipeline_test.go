@@ -101,7 +101,7 @@ func (s *fixture) testDiffAfterPipeline(t *testing.T) {
 	const group = "previews"
 	x, app := newTerminal(t, s.env), *s.Application
 	app.Account, app.App = group, "preview"
-	x.expect(t, `{"accounts":["demo*"],"settle":"0s"}`, "group set "+group+" -f -", 0)
+	x.expect(t, `{"accounts":["demo*"],"readinessTimeout":"0s"}`, "group set "+group+" -f -", 0)
 	for n := range s.clusters {
 		x.kubectl(t, n, "", "create namespace preview")
 	}

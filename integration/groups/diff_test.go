@@ -58,7 +58,7 @@ func TestDiffAndDrift_OnRealAPIServers(t *testing.T) {
 	} {
 		// Each test has a group and a namespace with its own name.
 		t.Run(name, func(t *testing.T) {
-			x.expect(t, `{"accounts":["demo*"],"substitute":true,"settle":"0s"}`, "group set "+name+" -f -", 0)
+			x.expect(t, `{"accounts":["demo*"],"substitute":true,"readinessTimeout":"0s"}`, "group set "+name+" -f -", 0)
 			for n := range env.Clusters {
 				x.kubectl(t, n, "", "create namespace "+name)
 			}

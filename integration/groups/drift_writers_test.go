@@ -22,7 +22,7 @@ func TestDriftAndRollback_AfterDirectChanges(t *testing.T) {
 		"denied": testDriftWithoutDryRun, "hotfix": testRollbackAfterHotfix,
 	} {
 		t.Run(name, func(t *testing.T) {
-			x.expect(t, `{"accounts":["demo*"],"settle":"0s"}`, "group set "+name+" -f -", 0)
+			x.expect(t, `{"accounts":["demo*"],"readinessTimeout":"0s"}`, "group set "+name+" -f -", 0)
 			x.kubectl(t, 0, "", "create namespace "+name)
 			test(rollbackFixture{terminal: x, t: t, name: name})
 		})

@@ -46,7 +46,7 @@ func TestGroup_WithFieldsThatAPIServerDrops(t *testing.T) {
 	for updateVerb, createVerb := range map[string]string{"apply": "apply", "replace": "create"} {
 		t.Run(updateVerb, func(t *testing.T) {
 			f := rollbackFixture{terminal: x, t: t, name: updateVerb}
-			x.expect(t, `{"accounts":["demo*"],"settle":"0s"}`, "group set "+f.name+" -f -", 0)
+			x.expect(t, `{"accounts":["demo*"],"readinessTimeout":"0s"}`, "group set "+f.name+" -f -", 0)
 			x.kubectl(t, 0, "", "create namespace "+f.name)
 			testDroppedFields(f, createVerb+" -f -", updateVerb+" -f -")
 		})

@@ -11,7 +11,7 @@ func TestKubectl_GetsAndDeletesTheResourcesOfAFile(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster,
 		Clusters: 2})
 	x := newTerminal(t, env)
-	x.expect(t, `{"accounts":["*"],"settle":"0s"}`, "group set shops -f -", 0)
+	x.expect(t, `{"accounts":["*"],"readinessTimeout":"0s"}`, "group set shops -f -", 0)
 	configMaps := func(metadata ...string) string {
 		const header = "\n---\napiVersion: v1\nkind: ConfigMap\nmetadata: "
 		return header + strings.Join(metadata, header)

@@ -61,11 +61,11 @@ func newFixture(t *testing.T, version string) *fixture {
 		Clusters:    3,
 		ConfigureBridge: func(config map[string]any) {
 			config["accounts"] = map[string]any{"groups": []any{map[string]any{
-				"name": groupName, "accounts": []any{"demo*"}, "settle": "30s",
+				"name": groupName, "accounts": []any{"demo*"}, "readinessTimeout": "30s",
 				"waves": []any{map[string]any{"size": 1, "soak": "0s"}, 2},
 			}, map[string]any{"name": restrictedGroup, "accounts": []any{restrictedPrefix + "*"}}}}
 			// Operations wait for agents to reconnect after a restart. This timeout only guards against a hang.
-			config["operations"] = map[string]any{"absentWait": "1m"}
+			config["operations"] = map[string]any{"agentWaitTimeout": "1m"}
 		},
 		ConfigureAgent: addRestrictedAccount,
 	})

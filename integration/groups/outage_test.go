@@ -53,7 +53,7 @@ func TestGroup_SurvivesOutages(t *testing.T) {
 	run := func(name string, test func(outageFixture)) {
 		t.Run(name, func(t *testing.T) {
 			f := outageFixture{rollbackFixture{terminal: x, t: t, name: name}, &fault}
-			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"settle":"2m","waves":[{"size":2,"soak":"0s"}]}`,
+			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"readinessTimeout":"2m","waves":[{"size":2,"soak":"0s"}]}`,
 				"group set "+name+" -f -", 0)
 			for n := range env.Clusters {
 				x.kubectl(t, n, "", "create namespace "+name)
@@ -146,7 +146,7 @@ func testRollbackWithKilledAgent(f outageFixture) {
 func testRollbackWithSkippedMember(f outageFixture) {
 	must.NoError(f.t, f.env.Stop(f.t.Context(), "agent", 0, false))
 	f.rollBack(1, "1 waiting")
-	f.expect(f.t, `{"accounts":["demo*"],"skipAbsent":true}`, "group set "+f.name+" -f -", 0)
+	f.expect(f.t, `{"accounts":["demo*"],"skipDisconnected":true}`, "group set "+f.name+" -f -", 0)
 	f.change(syncSettings(`"v":"3"`), "apply -f -", 0)
 	f.awaitWaitingRollbacks("1")
 	f.awaitOutput("status", "1 waiting")

@@ -19,7 +19,7 @@ func TestRollback_DeletesOnlyWhatRolloutCreated(t *testing.T) {
 	x := newTerminal(t, env)
 	run := func(name string, test func(rollbackFixture)) {
 		t.Run(name, func(t *testing.T) {
-			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"settle":"2m","waves":[{"size":1,"soak":"0s"}]}`,
+			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"readinessTimeout":"2m","waves":[{"size":1,"soak":"0s"}]}`,
 				"group set "+name+" -f -", 0)
 			x.kubectl(t, 0, "", "create namespace "+name)
 			test(rollbackFixture{terminal: x, t: t, name: name})
@@ -33,17 +33,6 @@ func TestRollback_DeletesOnlyWhatRolloutCreated(t *testing.T) {
 	run("implicit", testRollbackKeepsEndpointsAndTokens)
 	run("first", testRollbackOfFirstDeploy)
 	run("older-role", testRollbackWithoutAccessToEndpointSlices)
-}
-
-func TestRollback_DeletesNothingThroughOldAgent(t *testing.T) {
-	const release020 = "7bf26d7522a5cf6d138d075fa15376c729884b80"
-	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
-		Programs: map[string]string{testenv.AgentProgram: testenv.Release(t, release020)[testenv.AgentProgram]}})
-	f := rollbackFixture{terminal: newTerminal(t, env), t: t, name: "default"}
-	f.expect(t, `{"accounts":["demo*"],"waves":[{"size":1,"soak":"0s"}]}`,
-		"group set default -f -", 0)
-	f.change(rollbackApplication("1", "", ""), "apply -f -", 0)
-	f.expectSurvival(rollbackKinds, func() { f.rollBack(1, "rollback incomplete", "upgrade the agent", "!removed") })
 }
 
 // useDefaultAgentRole replaces the agent's cluster-admin role with the role in the install manifest.

@@ -32,7 +32,7 @@ func TestRollback_OnRealAPIServer(t *testing.T) {
 		"ports": testDriftOfPorts, "broken-webhook": testRollbackOfBrokenWebhook,
 	} {
 		t.Run(name, func(t *testing.T) {
-			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"settle":"2m","waves":[{"size":1,"soak":"0s"}]}`,
+			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"readinessTimeout":"2m","waves":[{"size":1,"soak":"0s"}]}`,
 				"group set "+name+" -f -", 0)
 			x.kubectl(t, 0, "", "create namespace "+name)
 			test(rollbackFixture{terminal: x, t: t, name: name})
@@ -169,7 +169,7 @@ func testServerSideRollback(f rollbackFixture) {
 func testStatefulSetRollback(f rollbackFixture) {
 	f.change(rollbackWorkload("StatefulSet", "1", `"replicas":2,`, ""), "apply -f -", 0)
 	before := f.state("statefulset")
-	f.expect(f.t, `{"accounts":["demo*"],"settle":"0s"}`, "group set "+f.name+" -f -", 0)
+	f.expect(f.t, `{"accounts":["demo*"],"readinessTimeout":"0s"}`, "group set "+f.name+" -f -", 0)
 	f.change(rollbackWorkload("StatefulSet", "2", `"replicas":2,`, unschedulable), "apply -f -", 0)
 	must.NoError(f.t, testenv.Wait(must.Context(f.t, time.Minute), func(context.Context) error {
 		if images := f.direct("", "get pods -o jsonpath={..image}"); !strings.Contains(images, "web:2") {
@@ -177,7 +177,7 @@ func testStatefulSetRollback(f rollbackFixture) {
 		}
 		return nil
 	}))
-	f.expect(f.t, `{"accounts":["demo*"],"settle":"2m","waves":[{"size":1,"soak":"0s"}]}`,
+	f.expect(f.t, `{"accounts":["demo*"],"readinessTimeout":"2m","waves":[{"size":1,"soak":"0s"}]}`,
 		"group set "+f.name+" -f -", 0)
 	f.expect(f.t, "", "group rollback "+f.name+" --dry-run", 0, "pod/stateful/web-1", "would be removed", "!web-0")
 	f.rollBack(0, "pod/stateful/web-1", "blocked its StatefulSet", "!web-0")

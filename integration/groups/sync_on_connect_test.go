@@ -22,7 +22,7 @@ type joiningFixture struct{ syncFixture }
 
 // define saves a group without the first cluster. settings has more keys, in JSON.
 func (f joiningFixture) define(name, settings string) {
-	f.expect(f.t, `{"accounts":["demo-*"],"settle":"0s","syncOnConnect":true,"substitute":true,"waves":[],`+settings+`}`,
+	f.expect(f.t, `{"accounts":["demo-*"],"readinessTimeout":"0s","syncOnConnect":true,"substitute":true,"waves":[],`+settings+`}`,
 		"group set "+name+" -f -", 0)
 }
 
@@ -138,7 +138,7 @@ func TestSyncOnConnect_CopiesOnlyVerifiedReleaseOfOtherMembers(t *testing.T) {
 	f := fixtureFor("verified")
 	f.sync("", 1, "unverified", "verification job smoke", "!3 of 3")
 	f.awaitStatus("VerificationFailed")
-	f.expect(t, `{"accounts":["demo*"],"settle":"0s","substitute":true,"values":{"check":"1"}}`,
+	f.expect(t, `{"accounts":["demo*"],"readinessTimeout":"0s","substitute":true,"values":{"check":"1"}}`,
 		"group set verified -f -", 0)
 	f.sync("", 0, "unverified", " verified")
 	f.awaitStatus("!behind")

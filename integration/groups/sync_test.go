@@ -39,7 +39,7 @@ func TestSync_AgreesWithDrift(t *testing.T) {
 }
 
 func (f syncFixture) setGroup(name, accounts string) {
-	f.expect(f.t, fmt.Sprintf(`{"accounts":[%q],"settle":"0s"}`, accounts), "group set "+name+" -f -", 0)
+	f.expect(f.t, fmt.Sprintf(`{"accounts":[%q],"readinessTimeout":"0s"}`, accounts), "group set "+name+" -f -", 0)
 }
 
 // deployWithoutFirst deploys while the first cluster is not a member.

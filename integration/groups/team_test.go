@@ -43,7 +43,7 @@ func TestTeamRole_StaysInNamespacesOfRealCluster(t *testing.T) {
 	}
 	x.kubectl(t, 0, fmt.Sprintf(teamDefinition, "gadget", "Gadget", "Cluster")+
 		fmt.Sprintf(teamDefinition, "widget", "Widget", "Namespaced"), "apply -f -")
-	x.expect(t, `{"accounts":["demo*"],"settle":"0s"}`, "group set demo-all -f -", 0)
+	x.expect(t, `{"accounts":["demo*"],"readinessTimeout":"0s"}`, "group set demo-all -f -", 0)
 	_, output := x.run(t, "", "token create --role team-manager --accounts demo* -o json")
 	var created struct{ Token string }
 	must.NoError(t, json.NewDecoder(strings.NewReader(output)).Decode(&created))

@@ -20,7 +20,7 @@ func testJoin(p *fixture) {
 		p.t.Errorf("without an address: %v, %s", err, out)
 	}
 	out, err = p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile,
-		"agent", "join", "--account", "prod-eu", "--address", p.env.Bridges[0].Agents,
+		"agent", "join", "--account", "prod-eu", "--agent-address", p.env.Bridges[0].Agents,
 		"--registry", "registry.example.com/fairlead")
 	must.NoError(p.t, err)
 	for _, want := range []string{"helm upgrade --install", "--set token.secretName=fairlead-agent-token",
@@ -31,7 +31,7 @@ func testJoin(p *fixture) {
 	}
 	proxiedOutput, err := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file",
 		p.env.Bridges[0].AdminTokenFile,
-		"agent", "join", "--account", "prod-eu", "--address", p.env.Bridges[0].Agents, "--proxied")
+		"agent", "join", "--account", "prod-eu", "--agent-address", p.env.Bridges[0].Agents, "--proxied")
 	must.NoError(p.t, err)
 	if !strings.Contains(proxiedOutput, "--set bridge.proxied=true") ||
 		strings.Count(proxiedOutput, ", proxied: true}") != 2 {

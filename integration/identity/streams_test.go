@@ -27,7 +27,7 @@ func testProxyClosesStreams(p *fixture) {
 		section(config, "agents")["plaintext"], section(config, "agents")["proxied"], section(config,
 			"agents")["heartbeat"] = true, true, "1s"
 		// Operations wait for the agent to reconnect. This timeout only guards against a hang.
-		section(config, "operations")["absentWait"] = waitTimeout.String()
+		section(config, "operations")["agentWaitTimeout"] = waitTimeout.String()
 	})
 	key := ecKey(p.t)
 	dir := p.t.TempDir()

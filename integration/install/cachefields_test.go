@@ -5,26 +5,18 @@ import (
 	"testing"
 )
 
-// testChartCacheFields checks that only a new release gets reduced rows by default, and that upgrades keep the value.
+// testChartCacheFields checks that the cached fields depend only on the values, and not on the installed release.
 func (x *fixture) testChartCacheFields(t *testing.T) {
-	type step struct{ values, want string }
-	for namespace, steps := range map[string][]step{
-		"fields-new": {{"", "reduced"}, {"", "reduced"}, {"config: {kubernetes: {cacheFields: full}}", "full"},
-			{"", "full"}},
-		"fields-old": {{"image: {tag: 0.4.0}", ""}, {"", ""},
-			{"config: {kubernetes: {cacheFields: reduced}}", "reduced"}},
-	} {
-		for i, s := range steps {
-			var manifest string
-			values := x.accountValues(t, namespace, s.values)
-			if i == 0 {
-				manifest = x.installChart(t, namespace, values).Manifest
-			} else {
-				manifest = x.deployChart(t, namespace, values, "upgrade").Manifest
-			}
-			if got := regexp.MustCompile(`cacheFields: (\w+)|$`).FindStringSubmatch(manifest)[1]; got != s.want {
-				t.Errorf("%s, step %d: got the setting %q, want %q", namespace, i, got, s.want)
-			}
+	const namespace = "fields"
+	expectFields := func(manifest, want string) {
+		t.Helper()
+		if got := regexp.MustCompile(`cacheFields: (\w+)|$`).FindStringSubmatch(manifest)[1]; got != want {
+			t.Errorf("got the setting %q, want %q", got, want)
 		}
 	}
+	defaults := x.accountValues(t, namespace, "")
+	expectFields(x.installChart(t, namespace, defaults).Manifest, "reduced")
+	full := x.accountValues(t, namespace, "config: {kubernetes: {cacheFields: full}}")
+	expectFields(x.deployChart(t, namespace, full, "upgrade").Manifest, "full")
+	expectFields(x.deployChart(t, namespace, x.accountValues(t, namespace, ""), "upgrade").Manifest, "reduced")
 }

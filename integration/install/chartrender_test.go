@@ -204,7 +204,7 @@ func TestManifests_AreNotVersionedBySpinnaker(t *testing.T) {
 	}
 }
 
-func TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster(t *testing.T) {
+func TestChart_EmptyNamespacesNeverGrantTheCluster(t *testing.T) {
 	const (
 		limited = "accounts: [{name: a, serviceAccount: true, onlyNamespacedResources: true, namespaces: []}]\n"
 		listed  = "accounts: [{name: a, serviceAccount: true, onlyNamespacedResources: true, namespaces: [shop]}]\n"
@@ -222,25 +222,22 @@ func TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster(t *testing.T) {
 		"omitted":                   {values: limited, want: "accepted"},
 		"null":                      {values: "rbac: {namespaces: null}", want: "rejected"},
 		"both lists empty":          {values: limited + "rbac: {namespaces: []}", want: "rejected"},
-		"account with namespaces":   {values: listed + "rbac: {namespaces: []}", want: "warned"},
-		"only namespaced resources": {values: scoped + "rbac: {namespaces: []}", want: "warned"},
-		"only extra rules":          {values: remote + "rbac: {namespaces: [], " + rules + "}", want: "warned"},
+		"account with namespaces":   {values: listed + "rbac: {namespaces: []}", want: "rejected"},
+		"only namespaced resources": {values: scoped + "rbac: {namespaces: []}", want: "rejected"},
+		"only extra rules":          {values: remote + "rbac: {namespaces: [], " + rules + "}", want: "rejected"},
 		"installed with Roles":      {listed + "rbac: {namespaces: []}", []string{config}, "rejected"},
 		"no permissions":            {values: remote + "rbac: {namespaces: []}", want: "accepted"},
 		"own roles":                 {values: limited + "rbac: {namespaces: [], create: false}", want: "accepted"},
-		"copied default of 0.5.0":   {values: "rbac: {namespaces: []}", want: "warned"},
-		"already for whole cluster": {limited + "rbac: {namespaces: []}", []string{config, binding}, "warned"},
+		"no accounts":               {values: "rbac: {namespaces: []}", want: "rejected"},
+		"already for whole cluster": {limited + "rbac: {namespaces: []}", []string{config, binding}, "rejected"},
 	} {
-		rendered, err := renderForCluster(t, fakeAPIServer(t, test.existing...), copyChart(t), test.values)
+		_, err := renderForCluster(t, fakeAPIServer(t, test.existing...), copyChart(t), test.values)
 		got := "accepted"
-		const warning = "WARNING: rbac.namespaces is empty"
 		switch {
 		case err != nil && strings.Contains(err.Error(), "namespaces"):
 			got = "rejected"
 		case err != nil:
 			t.Fatalf("%s: %v", name, err)
-		case strings.Contains(rendered.Notes, warning) && strings.Contains(rendered.Manifest, warning):
-			got = "warned"
 		}
 		if got != test.want {
 			t.Errorf("%s: the values are %s, want %s (%v)", name, got, test.want, err)

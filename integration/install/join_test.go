@@ -92,8 +92,8 @@ var joinedAccount = struct {
 	labels      map[string]string
 	permissions map[string][]string
 }{
-	flags: `--label env=prod --label yes=no --label 123=1e3 --label name=other --label 'list=a,b' ` +
-		`--label $'text=it\'s "$(exit 1)" {{ .Values }}\nEOF\n---\n' ` +
+	flags: `--labels env=prod,yes=no,123=1e3,name=other --labels '"list=a,b"' ` +
+		`--labels $'"text=it\'s ""$(exit 1)"" {{ .Values }}\nEOF\n---\n"' ` +
 		`--read 'yes,123,EOF,"cn=dev,ou=groups","say ""hi""",$(exit 1)' --write 'Platform Team'`,
 	labels: map[string]string{"env": "prod", "yes": "no", "123": "1e3", "name": "other", "list": "a,b",
 		"text": "it's \"$(exit 1)\" {{ .Values }}\nEOF\n---\n"},
@@ -103,7 +103,7 @@ var joinedAccount = struct {
 
 // joinCommand returns an "agent join" command line.
 func (x *fixture) joinCommand(account, namespace, flags string) string {
-	return fmt.Sprintf("fairlead agent join --account %s --namespace %s --address %s %s",
+	return fmt.Sprintf("fairlead agent join --account %s --namespace %s --agent-address %s %s",
 		account, namespace, x.bridge.Agents, flags)
 }
 

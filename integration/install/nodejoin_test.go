@@ -11,13 +11,11 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/crane"
 
+	"github.com/fairlead/fairlead/integration/internal/matrix"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
-
-// joinCompatCommit is release 0.3.0, which has no "agent join --enroll-within".
-const joinCompatCommit = "e47dac0a"
 
 // TestJoin_OnNode joins agents to a bridge that was installed as the guide describes. Clouddriver is a fake.
 func TestJoin_OnNode(t *testing.T) {
@@ -216,8 +214,6 @@ func (n *nodeInstall) testJoinWithPreviousRelease() {
 	n.shell(fmt.Sprintf(join, "before"))
 	n.awaitAgents("before", "before")
 	n.endEnrollmentWindows()
-	// An older agent rejects this setting, so that a rollback cannot send more than the cluster's owner has chosen.
-	n.shell("sed '/cacheFields:/d' ../before.yaml | kubectl apply -f -")
 	n.shell("kubectl -n before set image deployment --all agent=" + n.pushPreviousRelease(testenv.AgentProgram))
 	n.awaitAgents("before", "before")
 	n.shell("kubectl set image deployment/clouddriver fairlead-bridge=" + n.pushPreviousRelease(testenv.BridgeProgram))
@@ -230,7 +226,7 @@ func (n *nodeInstall) testJoinWithPreviousRelease() {
 	n.applyCopy("../after.yaml", "after", "after-copy", "use limit of 1")
 }
 
-// pushPreviousRelease pushes a program's image with the binary of joinCompatCommit, and returns the image's name.
+// pushPreviousRelease pushes a program's image with the binary of the previous release, and returns the image's name.
 func (n *nodeInstall) pushPreviousRelease(program string) string {
 	t, dir, repository := n.t, n.t.TempDir(), n.cluster.Node.Registry+"/fairlead/"+program
 	pushed := release.Build(strings.TrimSpace(n.shell("fairlead --version | awk '{print $NF}'")))
@@ -239,9 +235,9 @@ func (n *nodeInstall) pushPreviousRelease(program string) string {
 	config, err := image.ConfigFile()
 	must.NoError(t, err)
 	n.shell(fmt.Sprintf("cd %q\ninstall -D %q .%s\ntar -cf layer.tar .%[3]s", dir,
-		testenv.Release(t, joinCompatCommit)[program], config.Config.Entrypoint[0]))
+		testenv.Release(t, matrix.PreviousRelease(t).Commit)[program], config.Config.Entrypoint[0]))
 	image, err = crane.Append(image, filepath.Join(dir, "layer.tar"))
 	must.NoError(t, err)
-	must.NoError(t, crane.Push(image, repository+":0.3.0", crane.WithContext(t.Context())))
-	return repository + ":0.3.0"
+	must.NoError(t, crane.Push(image, repository+":previous", crane.WithContext(t.Context())))
+	return repository + ":previous"
 }

@@ -15,14 +15,12 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/integration/internal/matrix"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
-
-// previousCommit is release 0.6.0.
-const previousCommit = "ab6a148cfd71c132c4a016225d80ac034fad7c4c"
 
 // imageTag returns the tag of the images that a CLI installs. It depends on the git tags of the clone.
 func imageTag(t *testing.T, cli string) string {
@@ -61,6 +59,7 @@ type site struct {
 // newSite starts a node, and pushes the images of Clouddriver, the previous release and the current sources.
 func newSite(t *testing.T) *site {
 	t.Helper()
+	previousCommit := matrix.PreviousRelease(t).Commit
 	previous, current := testenv.Release(t, previousCommit), testenv.Programs(t)
 	plugin, err := testenv.PluginJar(t.Context(), io.Discard)
 	must.NoError(t, err)

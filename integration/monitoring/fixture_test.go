@@ -71,13 +71,12 @@ func (s *fixture) configureBridge(config map[string]any) {
 		"tls.key"),
 		filepath.Join(s.tlsDir, "ca.crt")
 	section(config, "metrics")["agents"] = "1s"
-	section(config, "metrics")["summarizeAgents"] = true
 	section(config, "cache")["checkInterval"] = "2s"
 	section(config, "cache")["maximumApplications"] = maxApplications
-	section(config, "operations")["absentWait"] = "250ms"
+	section(config, "operations")["agentWaitTimeout"] = "250ms"
 	section(config, "accounts")["groups"] = []any{map[string]any{"name": groupName, "accounts": []any{"demo*",
 		fileAccount},
-		"skipAbsent": true, "settle": "0s"}}
+		"skipDisconnected": true, "readinessTimeout": "0s"}}
 }
 
 func (s *fixture) configureAgent(config map[string]any) {

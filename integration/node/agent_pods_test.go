@@ -14,15 +14,16 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/integration/internal/matrix"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/versions"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
 
 const (
-	oldVersion = "0.6.0"
-	oldCommit  = "ab6a148cfd71c132c4a016225d80ac034fad7c4c"
+	oldVersion = versions.Oldest
 	// currentVersion is the version of the test environment's bridges. The other two are builds of known commits.
 	currentVersion = release.Version + "-dev"
 	earlierBuild   = currentVersion + ".20260101000000-g0123456789ab"
@@ -47,6 +48,7 @@ func acceptAgentsInPods(config object) {
 // newPodFleet connects agents to the last bridge. The CLI and Clouddriver use the first.
 func newPodFleet(t *testing.T, options testenv.Options) *podFleet {
 	options.ConfigureBridge = acceptAgentsInPods
+	oldCommit := matrix.PreviousRelease(t).Commit
 	f := &podFleet{oldCLI: testenv.Release(t, oldCommit)[testenv.CLIProgram],
 		suite: startSuite(t, testenv.UpWithNode, options), kubectlPath: testenv.Program(t, testenv.KubectlProgram)}
 	node := f.env.Node
@@ -83,7 +85,7 @@ func deploymentName(account string) string { return "fairlead-agent-" + account 
 func (f *podFleet) join(t *testing.T, account, rbac, patch string) {
 	t.Helper()
 	command := f.command(t, f.oldCLI, "agent", "join", "--export", "--account", account, "--namespace", account,
-		"--rbac", rbac, "--registry", f.env.Node.Registry, "--address", f.bridgeAddress)
+		"--rbac", rbac, "--registry", f.env.Node.Registry, "--agent-address", f.bridgeAddress)
 	manifest, err := command.Output()
 	must.NoError(t, err)
 	// The old CLI uses the bridge's release as the tag.

@@ -68,11 +68,9 @@ func listProblems(ctx context.Context, bridge testenv.Bridge) ([]*adminv1.Findin
 		return nil, fmt.Errorf("status: %w", err)
 	}
 	status := response.Msg
-	hasCode := func(f *adminv1.Finding, code string) bool { return f.GetReasonCode() == code }
-	if len(status.GetProblems()) != len(status.GetFindings()) ||
-		!slices.EqualFunc(status.GetFindings(), status.GetProblemCodes(), hasCode) {
-		return nil, fmt.Errorf("the problems %q and their codes %q differ from the findings:%s", status.GetProblems(),
-			status.GetProblemCodes(), describe(status.GetFindings()...))
+	if len(status.GetProblems()) != len(status.GetFindings()) {
+		return nil, fmt.Errorf("the problems %q differ from the findings:%s", status.GetProblems(),
+			describe(status.GetFindings()...))
 	}
 	return status.GetFindings(), nil
 }

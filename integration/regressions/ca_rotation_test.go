@@ -43,7 +43,7 @@ func TestCARotation_CannotLockOutTheFleet(t *testing.T) {
 	t.Log("An agent on another bridge reloads its pins without a restart.")
 	r.replacePin(1, previous, both)
 	r.await(true, "ca show", "1 of 2 clients")
-	out := r.await(false, "ca replace --allow-unverified", "("+first+"): does not have the pin", next, "--force")
+	out := r.await(false, "ca activate --allow-unverified", "("+first+"): does not have the pin", next, "--force")
 	if strings.Contains(out, second) {
 		t.Errorf("the error names an agent that has the pin:\n%s", out)
 	}
@@ -73,7 +73,7 @@ func TestCARotation_CannotLockOutTheFleet(t *testing.T) {
 
 	t.Log("Once every agent has both pins, the activation needs no flag.")
 	r.replacePin(0, previous, both)
-	r.await(true, "ca replace", next)
+	r.await(true, "ca activate", next)
 	r.restartBridges()
 	r.awaitConnected(first, second)
 	r.await(true, "ca show", "fairlead ca retire", "2 of 2 clients")
@@ -99,53 +99,6 @@ func TestCARotation_CannotLockOutTheFleet(t *testing.T) {
 	r.await(false, "ca retire", "("+first+"): is disconnected")
 	r.await(true, "ca retire --allow-unverified", next)
 	r.await(false, "ca rollback", "there is no previous CA")
-}
-
-// release020 is the commit of the last release whose agents do not report their CAs.
-const release020 = "7bf26d7522a5cf6d138d075fa15376c729884b80"
-
-func TestCARotation_WorksWithOlderAgentsAndBridges(t *testing.T) {
-	t.Parallel()
-	released, dir := testenv.Release(t, release020), t.TempDir()
-	useBridge := func(file string) { must.NoError(t, testenv.ReplaceSymlink(file, dir, testenv.BridgeProgram)) }
-	useBridge(released[testenv.BridgeProgram])
-	env := testenv.UpForTest(t, testenv.Options{
-		Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster, Clusters: 2, Bridges: 2,
-		Programs: map[string]string{
-			testenv.BridgeProgram: filepath.Join(dir, testenv.BridgeProgram),
-			testenv.AgentProgram:  released[testenv.AgentProgram],
-		},
-	})
-	r := &caRotation{t, must.Context(t, 8*time.Minute), env, testenv.Program(t, testenv.CLIProgram)}
-	first, second := env.Clusters[0].Account, env.Clusters[1].Account
-	// restartMixed upgrades the first bridge, and leaves the second bridge at the older release.
-	restartMixed := func() {
-		for n := range env.Bridges {
-			must.NoError(t, env.Stop(r.ctx, "bridge", n, false))
-		}
-		for n, file := range []string{testenv.Program(t, testenv.BridgeProgram), released[testenv.BridgeProgram]} {
-			useBridge(file)
-			must.NoError(t, env.Start(r.ctx, "bridge", n))
-		}
-		r.awaitConnected(first, second)
-	}
-
-	r.await(true, "ca prepare")
-	previous, next := r.cas().GetPin(), r.cas().GetNextPin()
-	for n := range env.Agents {
-		r.replacePin(n, previous, previous+","+next)
-		must.NoError(t, env.Restart(r.ctx, "agent", n, false))
-	}
-	r.await(false, "ca replace", "too old to check its agents")
-	restartMixed()
-	r.await(false, "ca replace", "("+first+"): does not report", "("+second+"): does not report", "--allow-unverified")
-	r.await(true, "ca replace --allow-unverified", next)
-	restartMixed()
-	r.await(true, "ca rollback", previous)
-	restartMixed()
-	if cas := r.cas(); cas.GetPin() != previous || cas.GetNextPin() != next {
-		t.Errorf("CAs after the rollback: %v", cas)
-	}
 }
 
 // await runs a command against the first bridge until it has the expected result and prints all parts. It returns the

@@ -92,20 +92,3 @@ func TestResync_ListsFromAPIServer(t *testing.T) {
 	}
 	requireServiceVersions(t, env, "member", want)
 }
-
-func TestResync_SaysThatOlderAgentDidNotList(t *testing.T) {
-	env := testenv.UpForTest(t, testenv.Options{
-		Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,
-		Programs: map[string]string{testenv.AgentProgram: testenv.Release(t, release020)[testenv.AgentProgram]},
-	})
-	cli := testenv.Program(t, testenv.CLIProgram)
-	var output string
-	must.Eventually(t, repairTimeout, "a resync succeeds", func() bool {
-		var code int
-		code, output = runResync(t, cli, env.Bridges[0], env.Clusters[0].Account)
-		return code == 0
-	})
-	if !strings.Contains(output, "compared only with the agent's records") {
-		t.Errorf("the output has no warning: %s", output)
-	}
-}

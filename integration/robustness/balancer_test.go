@@ -32,7 +32,7 @@ import (
 func behindProxy(config map[string]any) {
 	config["agents"].(map[string]any)["proxied"] = true
 	// Reconnecting takes longer on a busy machine.
-	config["operations"] = map[string]any{"absentWait": "1m"}
+	config["operations"] = map[string]any{"agentWaitTimeout": "1m"}
 }
 
 func TestNginx_ClouddriverDeploysAndShowsResources(t *testing.T) {
@@ -58,7 +58,7 @@ func TestNginx_ClouddriverDeploysAndShowsResources(t *testing.T) {
 	must.NoError(t, awaitRelayed(ctx, 1, env.Bridges...))
 }
 
-func TestNginx_ServesAgentsOfEveryRelease(t *testing.T) {
+func TestNginx_ServesAgentsOfBothReleases(t *testing.T) {
 	nginx, dir := testenv.Nginx(t), t.TempDir()
 	current, agent := testenv.Program(t, testenv.AgentProgram), filepath.Join(dir, testenv.AgentProgram)
 	must.NoError(t, testenv.ReplaceSymlink(current, dir, testenv.AgentProgram))
@@ -75,12 +75,7 @@ func TestNginx_ServesAgentsOfEveryRelease(t *testing.T) {
 		// Round robin sends the second of the three streams to the other bridge.
 		must.NoError(t, awaitRelayed(ctx, 1, env.Bridges...))
 	}
-	for _, r := range listReleases(t) {
-		t.Run(r.version, func(t *testing.T) {
-			program := testenv.Release(t, r.commit)[testenv.AgentProgram]
-			deployWith(t, program, "v"+strings.ReplaceAll(r.version, ".", "-"))
-		})
-	}
+	t.Run("previous", func(t *testing.T) { deployWith(t, previousRelease(t)[testenv.AgentProgram], "previous") })
 	t.Run("current", func(t *testing.T) { deployWith(t, current, "current") })
 	t.Run("leave", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)

@@ -23,7 +23,7 @@ func TestClouddriver_ReachesAgentOnAnotherBridge(t *testing.T) {
 			agents := config["agents"].(map[string]any)
 			agents["own"] = agents["address"]
 			// On a busy machine, a killed bridge takes a while to restart before its agent can reconnect.
-			config["operations"] = map[string]any{"absentWait": "1m"}
+			config["operations"] = map[string]any{"agentWaitTimeout": "1m"}
 		}})
 	kube, err := env.Kube(1)
 	must.NoError(t, err)

@@ -5,17 +5,16 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/fairlead/fairlead/integration/internal/matrix"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/faultnet"
@@ -171,25 +170,9 @@ func (i *install) switchProgram(t *testing.T, c component, programs map[string]s
 	must.NoError(t, i.StartProgram(t.Context(), c.name, c.index, programs[name]))
 }
 
-// release is a line of the list of releases.
-type release struct{ version, commit string }
-
-// listReleases returns the oldest release first.
-func listReleases(t *testing.T) (releases []release) {
-	t.Helper()
-	content, err := os.ReadFile("../compat/releases.txt")
-	must.NoError(t, err)
-	for line := range strings.Lines(string(content)) {
-		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
-		releases = append(releases, release{version, commit})
-	}
-	return releases
-}
-
 func previousRelease(t *testing.T) (programs map[string]string) {
 	t.Helper()
-	releases := listReleases(t)
-	return testenv.Release(t, releases[len(releases)-1].commit)
+	return testenv.Release(t, matrix.PreviousRelease(t).Commit)
 }
 
 func (i *install) logDir() string { return filepath.Join(i.Dir(), "logs") }

@@ -112,7 +112,8 @@ func (f *restoreFixture) checkHealth(ctx context.Context, bridge int, health, co
 		return nil
 	}
 	status, err := admin.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
-	if err == nil && !slices.Contains(status.Msg.GetProblemCodes(), code) {
+	hasCode := func(f *adminv1.Finding) bool { return f.GetReasonCode() == code }
+	if err == nil && !slices.ContainsFunc(status.Msg.GetFindings(), hasCode) {
 		return fmt.Errorf("bridge %d has the problems %q, want %s", bridge, status.Msg.GetProblems(), code)
 	}
 	return err

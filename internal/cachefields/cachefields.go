@@ -7,10 +7,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/fairlead/fairlead/internal/apigroup"
-	"github.com/fairlead/fairlead/internal/versions"
 )
 
-// Mode is the agent's setting kubernetes.cacheFields. The zero value means that it is unset, and acts like Full.
+// Mode is the agent's setting kubernetes.cacheFields. The agent's default is Reduced. The zero value acts like Full.
 type Mode string
 
 // The valid modes.
@@ -26,9 +25,6 @@ func ParseMode(value string) (Mode, error) {
 	}
 	return "", fmt.Errorf("invalid value %.40q: must be %s or %s", value, Reduced, Full)
 }
-
-// IsSupportedBy reports whether an agent of a version knows the setting. An older one rejects its configuration.
-func IsSupportedBy(version string) bool { return versions.IsOlder("0.4.999", version) }
 
 // Selection holds the fields of one kind.
 type Selection struct {

@@ -17,7 +17,7 @@ const (
 	// NameBytes is the length of an agent name: the session is closed.
 	NameBytes = 253
 	// AccountNameBytes is the length of an account name: the account is rejected.
-	AccountNameBytes = NameBytes // Older bridges close the session of an agent that declares a longer name.
+	AccountNameBytes = NameBytes
 	// DeclarationBytes is the size of an account declaration: the agent omits the account and logs a message.
 	DeclarationBytes = 1 << 20
 	// FactsBytes is the size of a cluster's namespace and kind lists: the account reports a problem; restrict it to

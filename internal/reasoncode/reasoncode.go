@@ -205,6 +205,14 @@ func Parse(text string) Code {
 	return Code(text)
 }
 
+// OfMessage is like Parse for the code that accompanies a message. A message without a code has the code Unknown.
+func OfMessage[C ~string](code C, message string) Code {
+	if code == "" && message != "" {
+		return Unknown
+	}
+	return Parse(string(code))
+}
+
 type codedError struct {
 	error
 

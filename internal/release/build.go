@@ -14,7 +14,7 @@ import (
 //	v1.2.3-dev.20260102150405-g0123456789ab.dirty-89abcdef  the same with uncommitted changes, and their digest
 //	v1.2.3-dev                                              a build from an unknown commit
 //
-// Older bridges and CLIs parse every form, and sort a development build between the two releases around it.
+// A development build sorts between the two releases around it.
 type Build string
 
 // UnknownBuild is the version of a build that has no information about its commit.

@@ -23,8 +23,8 @@ func IsOlder(a, b string) bool {
 	return x.LessThan(y)
 }
 
-// IsSame reports whether a and b name the same build. A release without a commit, as in an image tag or from a program
-// of 0.4.0, stands for that release's commit.
+// IsSame reports whether a and b name the same build. A release without a commit, as in an image tag,
+// stands for that release's commit.
 func IsSame(a, b string) bool {
 	x, y, ok := parsePair(a, b)
 	return ok && x.EqualTo(y) &&

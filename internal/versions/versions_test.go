@@ -35,3 +35,14 @@ func TestIsSame_NeedsMoreThanEqualRank(t *testing.T) {
 		t.Error("a release's tag must name its build")
 	}
 }
+
+func TestCheckPeer_RejectsOnlyEarlierReleases(t *testing.T) {
+	for reported, isSupported := range map[string]bool{
+		"v0.1.0": false, "0.6.0+0123456789ab": false, "v0.6.9": false,
+		"v0.7.0-dev": true, "v0.7.0+0123456789ab": true, "v0.10.0": true, "v1.0.0": true, "devel": true,
+	} {
+		if err := versions.CheckPeer("the agent", reported); (err == nil) != isSupported {
+			t.Errorf("%s: got %v", reported, err)
+		}
+	}
+}

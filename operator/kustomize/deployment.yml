@@ -46,7 +46,7 @@ spec:
             - {name: FAIRLEAD_KEY_FILE, value: /etc/fairlead/key}
             - {name: FAIRLEAD_PLUGIN_SECRET_FILE, value: /var/run/fairlead/secret}
             # Must be shorter than the pod's terminationGracePeriodSeconds (720).
-            - {name: FAIRLEAD_PLUGIN_OUTLIVE, value: 11m}
+            - {name: FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT, value: 11m}
             - {name: FAIRLEAD_ADMIN_ADDRESS, value: ":8082"}
             - {name: FAIRLEAD_ADMIN_TOKEN_FILE, value: /var/run/fairlead/admin-token}
             # Not port 8008, which Spinnaker's monitoring daemon uses.

@@ -14,8 +14,7 @@ import (
 // session that exceeds a limit. The agent therefore excludes the accounts that do not fit and serves the rest.
 
 const (
-	// minSupportedFrameBytes is the frame size that every bridge accepts. A 0.1.0 bridge accepts this much plus its
-	// maximum body size.
+	// minSupportedFrameBytes is the frame size that a bridge accepts before it has announced its limit.
 	minSupportedFrameBytes = 4 << 20
 	// frameOverheadBytes reserves space for a frame's other fields and for compression overhead.
 	frameOverheadBytes = 64 << 10
@@ -30,11 +29,8 @@ func DeclaredBytes(account *linkv1.Account) int {
 
 // maxFrameBytes returns the largest frame size that the session's bridge accepts.
 func (s *agentSession) maxFrameBytes() int {
-	switch {
-	case s.welcome == nil:
+	if s.welcome == nil {
 		return MaxFrameBytes
-	case s.welcome.GetMaximumFrameBytes() == 0:
-		return min(minSupportedFrameBytes+int(s.welcome.GetMaximumBodyBytes()), MaxFrameBytes)
 	}
 	return min(int(s.welcome.GetMaximumFrameBytes()), MaxFrameBytes)
 }

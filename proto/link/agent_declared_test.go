@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,6 +54,7 @@ func declaredAccountLists(frames []*linkv1.SessionUp) (all [][]*linkv1.Account) 
 
 func welcomeFrame(w *linkv1.Welcome) *linkv1.SessionDown {
 	w.Capability, w.CatsFormat, w.HeartbeatIntervalMs, w.SilenceMs = uint32(Current), 1, 15_000, 30_000
+	w.MaximumFrameBytes = cmp.Or(w.GetMaximumFrameBytes(), MaxFrameBytes)
 	return &linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: w}}
 }
 
@@ -65,10 +67,8 @@ func TestAgent_ExcludesAccountsOverLimits(t *testing.T) {
 	}{
 		"a bridge": {10_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 1 << 20, MaximumFrameBytes: 16 << 20}, 16 << 20,
 			8_000, "exceed the bridge's message size limit of 16777216 bytes"},
-		"a bridge of 0.1.0": {4_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 1 << 20}, 5 << 20, 2_500,
+		"a bridge with a small limit": {4_000, 2_000, &linkv1.Welcome{MaximumFrameBytes: 5 << 20}, 5 << 20, 2_500,
 			"exceed the bridge's message size limit of 5242880 bytes"},
-		"a bridge with a small body limit": {4_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 64 << 10}, 4<<20 + 64<<10,
-			2_000, "exceed the bridge's message size limit of 4259840 bytes"},
 		"more accounts than a bridge takes": {limits.AccountsPerAgent + 1, 1, &linkv1.Welcome{}, 4 << 20,
 			limits.AccountsPerAgent, "exceeds the limit of 10000 accounts"},
 		"accounts that are too large": {3, limits.DeclarationBytes, &linkv1.Welcome{}, 4 << 20, 0,

@@ -178,7 +178,7 @@ func (a *Agent) receiveAccountDecision(v *linkv1.AccountVerdict) {
 		acc.offeredSettings = nil // The host program declares the inherited settings from now on.
 		policy := v.GetCache()
 		if policy == nil {
-			policy = &linkv1.CachePolicy{} // an older bridge omits the field; use the defaults
+			policy = &linkv1.CachePolicy{} // Without a policy, the defaults apply.
 		}
 		settings := v.GetSettings()
 		if settings == nil {
@@ -364,9 +364,7 @@ func (a *Agent) nextClusterInfoFrame() *linkv1.SessionUp {
 }
 
 func (s *agentSession) clusterInfoFrame(facts *linkv1.Facts) *linkv1.SessionUp {
-	if Capability(s.welcome.GetCapability()) >= omitsRepeatedPermissions {
-		facts = s.sentPermissions.omitFrom(facts)
-	}
+	facts = s.sentPermissions.omitFrom(facts)
 	return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: facts}}
 }
 

@@ -93,22 +93,6 @@ func TestAudit_StartsDuringSession(t *testing.T) {
 	s.expectDigests(1, 1, "run 2h")
 }
 
-func TestAudit_OlderAgentChecksHourlyAndOnRequest(t *testing.T) {
-	s := newAuditScript(t, "agent capability 5")
-	s.expectDigests(2, 6, "run 3h")
-
-	s.agent("agent").session.audit()
-	s.expectDigests(0, 0, "run")
-
-	s.do("db lose a")
-	s.agent("agent").session.audit()
-	s.expectDigests(2, 2, "run")
-}
-
-func TestAudit_OlderAgentWithListFailuresKeepsInterval(t *testing.T) {
-	newAuditScript(t, "agent capability 5", "services forbidden").expectDigests(4, 13, "run 31m")
-}
-
 func TestAudit_DoesNotDelaySweepOfRejectedRow(t *testing.T) {
 	s := newAuditScript(t)
 	s.do("db limit 100", "cluster put y8 y8 y8 y8", "run")
@@ -129,20 +113,18 @@ func TestTick_DoesNotAllocateWhileIdle(t *testing.T) {
 	}
 }
 
-func TestAuditForLoss_RepairsAgentsOfEveryCapability(t *testing.T) {
-	for _, options := range [][]string{nil, {"agent capability 5"}} {
-		s := newAuditScript(t, options...)
-		audit := func(count uint64) {
-			s.agent("agent").session.core.AuditForLoss(s.now, "prod",
-				[]*linkv1.Digest{{Group: &linkv1.Group{Type: podType}, Count: count}})
-		}
-
-		s.do("cluster put c", "run")
-		audit(3) // The account is busy, and has not shrunk.
-		s.expectDigests(0, 0, "run")
-
-		s.do("db lose a")
-		audit(2)
-		s.expectDigests(2, 2, "run")
+func TestAuditForLoss_RepairsOnlyAccountThatHasShrunk(t *testing.T) {
+	s := newAuditScript(t)
+	audit := func(count uint64) {
+		s.agent("agent").session.core.AuditForLoss(s.now, "prod",
+			[]*linkv1.Digest{{Group: &linkv1.Group{Type: podType}, Count: count}})
 	}
+
+	s.do("cluster put c", "run")
+	audit(3) // The account is busy, and has not shrunk.
+	s.expectDigests(0, 0, "run")
+
+	s.do("db lose a")
+	audit(2)
+	s.expectDigests(2, 2, "run")
 }

@@ -59,10 +59,8 @@ type BridgeConfig struct {
 	// setting.
 	CheckInterval time.Duration
 	// AuditInterval returns how often the host program calls Bridge.Audit for each attached account, or zero (the
-	// default) if it does not. Agents without the capability Audits use a nonzero result instead of CheckInterval.
+	// default) if it does not.
 	AuditInterval func() time.Duration
-	// HasListFailures reports whether an account is known to have a kind that cannot be listed. It may be nil.
-	HasListFailures func(account string) bool
 	// Overseen lists the types whose rows the host program monitors for outside changes. It calls RequestComparison
 	// when it finds such a change. Agents therefore ignore AgentConfig.CheckIntervals for these types.
 	Overseen []string
@@ -97,9 +95,6 @@ func (c *BridgeConfig) validateAndDefault() error {
 	if c.AuditInterval == nil {
 		c.AuditInterval = func() time.Duration { return 0 }
 	}
-	if c.HasListFailures == nil {
-		c.HasListFailures = func(string) bool { return false }
-	}
 	setDefault(&c.MaximumBody, 1<<20)
 	setDefault(&c.Pipeline, 8)
 	setDefault(&c.Resyncs, 8)
@@ -120,9 +115,8 @@ type Bridge struct {
 	liveness  livenessTracker
 	expiresAt time.Time // when the session reaches its maximum age
 
-	agent           *linkv1.Agent
-	agentCapability Capability
-	ended           bool
+	agent *linkv1.Agent
+	ended bool
 	// pendingHeartbeat is the newest heartbeat that has not been echoed yet.
 	pendingHeartbeat *linkv1.Heartbeat
 	draining         bool

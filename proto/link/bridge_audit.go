@@ -9,9 +9,6 @@ import (
 // This file is the bridge's side of audits. The host program decides when to audit, and reads the digests of many
 // accounts together. The reads are not steps of an account, so they never delay its writes.
 
-// SupportsAudits reports whether the agent has the capability Audits. Other agents keep their own schedule.
-func (b *Bridge) SupportsAudits() bool { return b.agentCapability >= Audits }
-
 // GroupsInSync returns the sorted row groups of an attached account that matched in their last comparison.
 func (b *Bridge) GroupsInSync(account string) (groups []*linkv1.Group) {
 	acc := b.accounts[account]
@@ -36,19 +33,8 @@ func (b *Bridge) Audit(now time.Time, account string, stored []*linkv1.Digest) {
 		return
 	}
 	acc.recordCounts(stored)
-	if b.SupportsAudits() {
-		audit := &linkv1.Audit{Account: account, Epoch: acc.epoch, Stored: stored}
-		b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Audit{Audit: audit}})
-		return
-	}
-
-	for _, d := range stored {
-		compared := b.LastComparedDigest(account, d.GetGroup())
-		isUnchanged := compared != nil && *compared == Rows{Count: d.GetCount(), Xor: d.GetXor()}
-		if !isUnchanged {
-			b.requestFreshComparison(acc, rowGroupKeyOf(d.GetGroup()))
-		}
-	}
+	audit := &linkv1.Audit{Account: account, Epoch: acc.epoch, Stored: stored}
+	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Audit{Audit: audit}})
 }
 
 // RequestVerification is like RequestComparison, but each ReadDigest has Verify set until the comparison ends.
@@ -64,25 +50,7 @@ func (b *Bridge) RequestVerification(now time.Time, account string, g *linkv1.Gr
 }
 
 func (b *Bridge) auditIntervalMillis() uint32 {
-	if !b.SupportsAudits() {
-		return 0
-	}
 	return uint32(b.cfg.AuditInterval().Milliseconds())
-}
-
-// checkIntervalFor returns the check interval for the agent that sent hello. An agent without the capability Audits
-// gets the audit interval, unless it cannot list a kind: it then restores deleted application rows only by resending
-// them once in each interval.
-func (b *Bridge) checkIntervalFor(hello *linkv1.Hello) time.Duration {
-	if b.SupportsAudits() || hello.GetAccountsFollow() {
-		return b.cfg.CheckInterval
-	}
-	for _, account := range hello.GetAccounts() {
-		if b.cfg.HasListFailures(account.GetName()) {
-			return b.cfg.CheckInterval
-		}
-	}
-	return max(b.cfg.CheckInterval, b.cfg.AuditInterval())
 }
 
 // isDifferenceUnexpected reports whether a digest mismatch suggests that another program changed the rows.

@@ -54,7 +54,7 @@ func (b *Bridge) AuditForLoss(now time.Time, account string, stored []*linkv1.Di
 		if c == nil || !c.inSync {
 			continue
 		}
-		if c.needsAudit(d, isQuiet && b.SupportsAudits()) {
+		if c.needsAudit(d, isQuiet) {
 			suspects = append(suspects, d)
 		} else {
 			c.recordCount(d.GetCount())

@@ -58,15 +58,13 @@ func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
 
 // receiveHello accepts the session, or rejects an incompatible agent with a reason that states which side to upgrade.
 func (b *Bridge) receiveHello(h *linkv1.Hello) {
-	agent := Capability(h.GetCapability())
+	tooOld := CheckAgent(h.GetAgent().GetVersion(), Capability(h.GetCapability()), b.cfg.MinimumCapability)
 	newest := max(h.GetCatsFormat(), h.GetNewestCatsFormat())
 	switch {
 	case h == nil:
 		b.closeWithProtocolError("the agent's first frame was not hello")
-	case agent < b.cfg.MinimumCapability:
-		b.Close(b.now, linkv1.Close_CODE_REFUSED, fmt.Sprintf(
-			"agent version %q has capability level %d, but this bridge requires at least %d; upgrade the agent",
-			h.GetAgent().GetVersion(), agent, b.cfg.MinimumCapability), 0)
+	case tooOld != nil:
+		b.Close(b.now, linkv1.Close_CODE_REFUSED, tooOld.Error(), 0)
 	case Capability(h.GetMinimumCapability()) > b.cfg.Capability:
 		b.Close(b.now, linkv1.Close_CODE_REFUSED, fmt.Sprintf(
 			"agent version %q requires a bridge with capability level %d, but this bridge has %d; upgrade the bridge",
@@ -94,7 +92,7 @@ const maxResumeEpoch = 1 << 62
 
 // acceptSession responds to a valid Hello with Welcome and declares the agent's accounts.
 func (b *Bridge) acceptSession(h *linkv1.Hello) {
-	b.agent, b.agentCapability = h.GetAgent(), Capability(h.GetCapability())
+	b.agent = h.GetAgent()
 	b.liveness.reset(b.now, b.cfg.Heartbeat, b.cfg.Silence)
 	if b.cfg.Age > 0 {
 		b.expiresAt = b.now.Add(time.Duration(float64(b.cfg.Age) * (0.8 + 0.4*b.cfg.Rand.Float64())))
@@ -117,7 +115,7 @@ func (b *Bridge) acceptSession(h *linkv1.Hello) {
 		MaximumAgeMs:        uint64(max(b.cfg.Age, 0).Milliseconds()),
 		InventoryCredit:     uint64(b.cfg.Window),
 		MaximumBodyBytes:    uint32(b.cfg.MaximumBody),
-		CheckIntervalMs:     uint32(b.checkIntervalFor(h).Milliseconds()),
+		CheckIntervalMs:     uint32(b.cfg.CheckInterval.Milliseconds()),
 		AuditIntervalMs:     b.auditIntervalMillis(),
 		MetricsIntervalMs:   uint32(b.cfg.MetricsInterval.Milliseconds()),
 		MaximumFrameBytes:   MaxFrameBytes,

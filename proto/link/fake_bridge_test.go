@@ -212,7 +212,7 @@ func (b *bridgeNode) tick() {
 func (c *connection) auditIfDue() {
 	b := c.bridge
 	interval := c.core.cfg.AuditInterval()
-	if interval == 0 || !c.core.SupportsAudits() || b.w.db.unavailable {
+	if interval == 0 || b.w.db.unavailable {
 		return
 	}
 	if b.clock().Truncate(interval).After(b.lastTickAt) {

@@ -68,7 +68,7 @@ func FuzzBridge(f *testing.F) {
 		b.ops.Open(w.now, "s", "i")
 		for _, id := range []string{"m1", "r2"} {
 			_ = b.ops.Submit(w.now, Request{ID: id, Account: "prod", Mutation: id == "m1",
-				Operation: &linkv1.Operation{}, Deadline: w.now.Add(time.Minute), AbsentWait: time.Hour})
+				Operation: &linkv1.Operation{}, Deadline: w.now.Add(time.Minute), AgentWaitTimeout: time.Hour})
 		}
 		decodeFuzzRecords(data, func(kind int, frame []byte, length int) {
 			feedBridge(c, kind, frame, length)

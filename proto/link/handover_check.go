@@ -21,11 +21,11 @@ const (
 	maxHandoverChecks = 64
 )
 
-// CheckHandover sends a check to the agent. It reports whether it sent the check, which requires an open session and
-// an agent with the capability HandoverChecks. A HandoverCheckDone action follows, unless the session ends first.
+// CheckHandover sends a check to the agent. It reports whether it sent the check, which requires an open session.
+// A HandoverCheckDone action follows, unless the session ends first.
 func (b *Bridge) CheckHandover(now time.Time, check *linkv1.HandoverCheck) bool {
 	b.advanceClock(now)
-	if b.ended || b.agentCapability < HandoverChecks {
+	if b.ended {
 		return false
 	}
 	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_HandoverCheck{HandoverCheck: check}})

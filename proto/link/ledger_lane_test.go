@@ -261,7 +261,7 @@ func TestOperations_LeavesRoomForChanges(t *testing.T) {
 		o, _ := NewOperations(cfg)
 		submit := func(id string, isMutation bool) error {
 			return o.Submit(startTime, Request{ID: id, Account: "prod", Mutation: isMutation,
-				Deadline: startTime.Add(time.Minute), AbsentWait: time.Minute})
+				Deadline: startTime.Add(time.Minute), AgentWaitTimeout: time.Minute})
 		}
 		if err := errors.Join(submit("1", false), submit("2", false), submit("3", false)); err != nil {
 			t.Fatal(err)

@@ -168,7 +168,7 @@ func (o *Operations) Submit(now time.Time, r Request) error {
 		Request:             r,
 		wireID:              r.ID,
 		attempts:            1,
-		sessionWaitDeadline: now.Add(r.AbsentWait),
+		sessionWaitDeadline: now.Add(r.AgentWaitTimeout),
 		grantedBytes:        uint64(o.cfg.Window),
 	}
 	o.byID[r.ID], o.byWireID[op.wireID] = op, op

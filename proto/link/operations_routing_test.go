@@ -18,7 +18,7 @@ func newQueuedOperation(t *testing.T, isMutation bool) *Operations {
 	o.Open(startTime, "s", "i")
 	o.Serve(startTime, "s", "prod", true)
 	if err := o.Submit(startTime, Request{ID: "op", Account: "prod", Operation: &linkv1.Operation{},
-		Mutation: isMutation, Deadline: startTime.Add(time.Minute), AbsentWait: time.Minute}); err != nil {
+		Mutation: isMutation, Deadline: startTime.Add(time.Minute), AgentWaitTimeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	return o

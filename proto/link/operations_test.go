@@ -36,7 +36,7 @@ func connectAgent(a *Agent, now time.Time) {
 	a.ReceivedSession(now,
 		&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
 			Capability: uint32(Current), CatsFormat: 1, InventoryCredit: 1 << 20, HeartbeatIntervalMs: 15_000,
-			SilenceMs: 40_000}}})
+			SilenceMs: 40_000, MaximumFrameBytes: MaxFrameBytes}}})
 	for a.NextAction() != nil {
 	}
 }
@@ -286,7 +286,7 @@ func TestOperations_EnforcesAccountLimit(t *testing.T) {
 	o.Serve(now, "s", "prod", true)
 	submit := func(id, account string) error {
 		return o.Submit(now, Request{ID: id, Account: account, Operation: &linkv1.Operation{},
-			Deadline: now.Add(time.Minute), AbsentWait: time.Minute})
+			Deadline: now.Add(time.Minute), AgentWaitTimeout: time.Minute})
 	}
 	for _, id := range []string{"a", "b"} {
 		if err := submit(id, "prod"); err != nil {
@@ -314,7 +314,7 @@ func TestOperations_ReportsTimings(t *testing.T) {
 	o, _ := NewOperations(OperationsConfig{})
 	now := startTime
 	_ = o.Submit(now, Request{ID: "m1", Account: "prod", Operation: &linkv1.Operation{}, Mutation: true,
-		Deadline: now.Add(time.Minute), AbsentWait: time.Minute})
+		Deadline: now.Add(time.Minute), AgentWaitTimeout: time.Minute})
 	o.Open(now, "s", "i")
 	o.Serve(now, "s", "prod", true)
 	start := o.Next(now.Add(2*time.Second), "s")
@@ -374,7 +374,7 @@ func TestOperations_ReassignsReturnedOperations(t *testing.T) {
 	o.Serve(now, "relay", "prod", true)
 	submit := func(id string) {
 		if err := o.Submit(now, Request{ID: id, Account: "prod", Mutation: true, Operation: &linkv1.Operation{},
-			Deadline: now.Add(time.Minute), AbsentWait: 20 * time.Second}); err != nil {
+			Deadline: now.Add(time.Minute), AgentWaitTimeout: 20 * time.Second}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -431,7 +431,7 @@ func TestOperations_WaitsForNewProcessAfterGoodbye(t *testing.T) {
 	o.Serve(now, "old", "prod", true)
 	for _, id := range []string{"taken", "absent"} {
 		if err := o.Submit(now, Request{ID: id, Account: "prod", Mutation: true, Operation: &linkv1.Operation{},
-			Deadline: now.Add(time.Minute), AbsentWait: 20 * time.Second}); err != nil {
+			Deadline: now.Add(time.Minute), AgentWaitTimeout: 20 * time.Second}); err != nil {
 			t.Fatal(err)
 		}
 		a.ReceivedOperation(now, o.Next(now, "old"))
@@ -459,7 +459,7 @@ func TestOperations_WaitsForNewProcessAfterGoodbye(t *testing.T) {
 	// If no process serves the account in time, the operation finishes with Absent set.
 	o.Lost(now, "new")
 	if err := o.Submit(now, Request{ID: "last", Account: "prod", Operation: &linkv1.Operation{},
-		Deadline: now.Add(time.Minute), AbsentWait: time.Second}); err != nil {
+		Deadline: now.Add(time.Minute), AgentWaitTimeout: time.Second}); err != nil {
 		t.Fatal(err)
 	}
 	o.Tick(now.Add(2 * time.Second))
@@ -480,7 +480,7 @@ func TestOperations_QueriesOriginalProcessAfterAccountMoves(t *testing.T) {
 	o.Serve(now, "first", "prod", true)
 	for _, id := range []string{"begun", "never arrived"} {
 		if err := o.Submit(now, Request{ID: id, Account: "prod", Mutation: true, Operation: &linkv1.Operation{},
-			Deadline: now.Add(time.Minute), AbsentWait: 20 * time.Second}); err != nil {
+			Deadline: now.Add(time.Minute), AgentWaitTimeout: 20 * time.Second}); err != nil {
 			t.Fatal(err)
 		}
 		if f := o.Next(now, "first"); id == "begun" {
@@ -555,7 +555,7 @@ func TestOperations_StartsOnlyInRequestedSession(t *testing.T) {
 		o.Open(startTime, "s1", "i1")
 		o.Serve(startTime, "s1", "prod", true)
 		if err := o.Submit(startTime, Request{ID: "a", Account: "prod", Operation: &linkv1.Operation{},
-			Deadline: startTime.Add(time.Minute), AbsentWait: time.Minute, Session: "s2"}); err != nil {
+			Deadline: startTime.Add(time.Minute), AgentWaitTimeout: time.Minute, Session: "s2"}); err != nil {
 			t.Fatal(err)
 		}
 		o.Open(startTime, id, "i2")

@@ -16,24 +16,24 @@ type factsExchange struct {
 	bridge *Bridge
 }
 
-func newFactsExchange(t *testing.T, bridgeCapability Capability) *factsExchange {
+func newFactsExchange(t *testing.T) *factsExchange {
 	t.Helper()
 	agent, served := newAgentWithAccounts(t, 1, 0, 1)
 	served[0].Account.Name = "prod"
 	agent.SetAccounts(startTime, served, nil)
 	exchange := &factsExchange{agent: agent}
-	exchange.connect(t, bridgeCapability)
+	exchange.connect(t)
 	return exchange
 }
 
 // connect starts a session with a new bridge.
-func (e *factsExchange) connect(t *testing.T, bridgeCapability Capability) {
+func (e *factsExchange) connect(t *testing.T) {
 	t.Helper()
 	e.agent.Lost(startTime, "")
 	e.agent.Connected(startTime)
 	drainSessionFrames(e.agent)
 	welcome := welcomeFrame(&linkv1.Welcome{})
-	welcome.GetWelcome().Capability = uint32(bridgeCapability)
+	welcome.GetWelcome().Capability = uint32(Current)
 	e.agent.ReceivedSession(startTime, welcome)
 
 	e.bridge = newTestBridge(t, nil)
@@ -68,7 +68,7 @@ func (e *factsExchange) report(t *testing.T, permissions []string) (sent []strin
 func TestFacts_OmitRepeatedPermissions(t *testing.T) {
 	usual, other := []string{"patch deployments.apps", "list pods"}, []string{"list pods"}
 	oversized := []string{strings.Repeat("x", maxPermissionListBytes+1)}
-	exchange := newFactsExchange(t, Current)
+	exchange := newFactsExchange(t)
 	for _, step := range []struct {
 		name              string
 		permissions, want []string
@@ -88,24 +88,14 @@ func TestFacts_OmitRepeatedPermissions(t *testing.T) {
 		}
 	}
 
-	exchange.connect(t, Current)
+	exchange.connect(t)
 	if sent := exchange.report(t, usual); !slices.Equal(sent, usual) {
 		t.Errorf("a new session sent %q, want %q", sent, usual)
 	}
 }
 
-func TestFacts_RepeatPermissionsForOlderBridge(t *testing.T) {
-	permissions := []string{"list pods"}
-	exchange := newFactsExchange(t, omitsRepeatedPermissions-1)
-	for range 2 {
-		if sent := exchange.report(t, permissions); !slices.Equal(sent, permissions) {
-			t.Errorf("sent %q, want %q", sent, permissions)
-		}
-	}
-}
-
 func TestBridge_StoresNoPermissionsThatTheSessionNeverListed(t *testing.T) {
-	bridge := newFactsExchange(t, Current).bridge
+	bridge := newFactsExchange(t).bridge
 	facts := &linkv1.Facts{Account: "prod", Access: &linkv1.AccessReport{SamePermissions: true}}
 	bridge.ReceivedSession(startTime, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: facts}})
 

@@ -11,12 +11,11 @@ import (
 // alone shows only that the database matches the agent's index (Records), which a silent watch leaves out of date.
 
 // Relist asks the agent to list resources from the API server again. It reports whether it sent the request, which
-// requires an attached account and an agent with the capability Relists. A RelistDone action follows, unless the
-// account is detached first.
+// requires an attached account. A RelistDone action follows, unless the account is detached first.
 func (b *Bridge) Relist(now time.Time, request *linkv1.Relist) bool {
 	b.advanceClock(now)
 	acc := b.accounts[request.GetAccount()]
-	if b.ended || b.agentCapability < Relists || acc == nil || acc.phase != phaseAttached {
+	if b.ended || acc == nil || acc.phase != phaseAttached {
 		return false
 	}
 	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Relist{Relist: request}})

@@ -6,36 +6,34 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestBridge_RequestsRelistOnlyFromCapableAgent(t *testing.T) {
-	for capability, want := range map[Capability]bool{Relists - 1: false, Relists: true} {
-		b, err := NewBridge(startTime, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1),
-			LinkID: modelLinkID})
-		if err != nil {
-			t.Fatal(err)
-		}
-		hello := helloFrame("prod")
-		hello.GetHello().Capability = uint32(capability)
-		b.ReceivedSession(startTime, hello)
-		request := &linkv1.Relist{Account: "prod", Id: 1}
-		if b.Relist(startTime, request) {
-			t.Errorf("capability %d: the request was sent before the account was attached", capability)
-		}
-		attachProd(b)
-		requested, sent := b.Relist(startTime, request), false
-		for f := b.NextSession(); f != nil; f = b.NextSession() {
-			sent = sent || f.GetRelist() == request
-		}
-		if requested != want || sent != want {
-			t.Errorf("capability %d: requested %v and sent %v, want %v", capability, requested, sent, want)
-		}
-		for _, account := range []string{"prod", "other"} {
-			b.ReceivedSession(startTime, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Relisted{
-				Relisted: &linkv1.Relisted{Account: account, Id: 1}}})
-		}
-		if done := actionsOfType[RelistDone](drainBridgeActions(b)); len(done) != 1 ||
-			done[0].Response.GetAccount() != "prod" {
-			t.Errorf("capability %d: got the responses %v, want only that of the attached account", capability, done)
-		}
+func TestBridge_RequestsRelistOnlyForAttachedAccount(t *testing.T) {
+	b, err := NewBridge(startTime, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1),
+		LinkID: modelLinkID})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.ReceivedSession(startTime, helloFrame("prod"))
+	request := &linkv1.Relist{Account: "prod", Id: 1}
+	if b.Relist(startTime, request) {
+		t.Error("the request was sent before the account was attached")
+	}
+
+	attachProd(b)
+	requested, sent := b.Relist(startTime, request), false
+	for f := b.NextSession(); f != nil; f = b.NextSession() {
+		sent = sent || f.GetRelist() == request
+	}
+	if !requested || !sent {
+		t.Errorf("requested %v and sent %v, want both", requested, sent)
+	}
+
+	for _, account := range []string{"prod", "other"} {
+		b.ReceivedSession(startTime, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Relisted{
+			Relisted: &linkv1.Relisted{Account: account, Id: 1}}})
+	}
+	if done := actionsOfType[RelistDone](drainBridgeActions(b)); len(done) != 1 ||
+		done[0].Response.GetAccount() != "prod" {
+		t.Errorf("got the responses %v, want only that of the attached account", done)
 	}
 }
 

@@ -149,7 +149,7 @@ func (s *script) callerStep(words []string) (string, error) {
 			if words[i] == "for" {
 				r.Deadline = b.clock().Add(d)
 			} else {
-				r.AbsentWait = d
+				r.AgentWaitTimeout = d
 			}
 		}
 		if err := b.ops.Submit(b.clock(), r); err != nil {

@@ -199,7 +199,6 @@ func (s *script) bridge(name string) *bridgeNode {
 		if s.hasOption(name + " audits") {
 			c.AuditInterval = func() time.Duration { return time.Hour }
 		}
-		c.HasListFailures = func(string) bool { return s.hasOption("services forbidden") }
 		c.Window = s.intOption("credit", 8<<20)
 		c.MaximumBody = s.intOption("largest body", 1<<20)
 		c.Resyncs = s.intOption("resyncs", 8)

@@ -179,7 +179,7 @@ func (s *simulation) submit(b *bridgeNode) {
 	r := Request{ID: "m" + strconv.Itoa(s.lastOperationID), Account: s.accounts[s.random.IntN(len(s.accounts))],
 		Mutation:  true,
 		Operation: &linkv1.Operation{}, Deadline: b.clock().Add(time.Duration(5+s.random.IntN(120)) * time.Second),
-		AbsentWait: time.Duration(s.random.IntN(15)) * time.Second}
+		AgentWaitTimeout: time.Duration(s.random.IntN(15)) * time.Second}
 	if s.random.IntN(2) == 0 {
 		r.ID, r.Mutation = "r"+strconv.Itoa(s.lastOperationID), false
 	}

@@ -59,9 +59,7 @@ func runConfigCheck(out io.Writer, file string) error {
 	for _, f := range settings.Files {
 		fmt.Fprintln(out, "read   ", f)
 	}
-	if fields := settings.Kubernetes.CacheFields; fields != "" {
-		fmt.Fprintln(out, "cache  ", fields, "rows")
-	}
+	fmt.Fprintln(out, "cache  ", settings.Kubernetes.CacheFields, "rows")
 	for _, n := range settings.Notes {
 		label := "note   "
 		if n.Warning {

@@ -35,8 +35,7 @@ const (
 	causeNamespaceOmitted = failureCause(reasoncode.NamespaceForbidden)
 )
 
-// describe returns the cause and its fix for users. Older bridges suggest checking the network if a problem contains a
-// word such as "refused" or "timeout", so the causes avoid those words.
+// describe returns the cause and its fix for users.
 func (c failureCause) describe() (cause, fix string) {
 	switch c {
 	case causeServerError:

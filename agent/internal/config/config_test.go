@@ -137,6 +137,7 @@ zoneId: zone
 		t.Errorf("%+v", c)
 	}
 	if diff := cmp.Diff(Kubernetes{NoProxy: true, Reconnect: time.Second, WatchCheckInterval: 2 * time.Minute,
+		CacheFields:     "reduced",
 		ServerSideApply: ServerSideApply{"never", map[string]string{"configmap": "always"}},
 		ExecPlugins:     []string{"get-token"}}, c.Kubernetes); diff != "" {
 		t.Error(diff)
@@ -317,9 +318,6 @@ func TestLoad_RejectsInvalidFiles(t *testing.T) {
 		{"logging: {format: xml}", `logging.format: invalid value "xml": must be text or json`},
 		{"kubernetes: {cacheFields: few}", `kubernetes.cacheFields: invalid value "few": must be reduced or full`},
 		{"kubernetes: {cacheFields: ''}", `kubernetes.cacheFields: invalid value "": must be reduced or full`},
-		{"kubernetes: {accounts: [{name: a, cacheFields: reduced}]}", `move it directly under kubernetes`},
-		{"kubernetes: {accounts: [{name: a, labels: {cachefields: reduced}}]}", `move it directly under kubernetes`},
-		{"kubernetes: {retries: {cacheFields: reduced}}", `move it directly under kubernetes`},
 		{"kubernetes: {cacheFields: null}", `set it to reduced or full`},
 		{"kubernetes: {watchCheckSeconds: -1}", `kubernetes.watchCheckSeconds: invalid value -1: must be between 0`},
 		{"timeoutSeconds: -1", `timeoutSeconds: invalid value -1: must not be negative`},

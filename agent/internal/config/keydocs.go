@@ -125,8 +125,8 @@ func otherKeyDocs() map[string]keyDoc {
 		"kubernetes.reconnectTimeoutMs": {"`5000`", "Delay before the agent reconnects after a bridge connection closes, in milliseconds."},
 		"kubernetes.watchCheckSeconds": {"`120`", "Interval between [checks of each watch](caching.md#watch-checks) " +
 			"against the cluster, in seconds. 0 disables the checks."},
-		"kubernetes.cacheFields": {"`full`", "`reduced` sends [only the fields that are read](data.md) to " +
-			"the cache, and `full` sends whole manifests. New installations set `reduced`."},
+		"kubernetes.cacheFields": {"`reduced`", "`reduced` sends [only the fields that are read](data.md) to " +
+			"the cache, and `full` sends whole manifests."},
 		"kubernetes.execPlugins": {"none", "Exec plugins that kubeconfigs are allowed to run, by name or path. " +
 			"See [credentials](credentials.md#other-exec-plugins)."},
 		"kubernetes.impersonate.enabled": {"`false`", "Run operations as the Spinnaker user who requested them, " +

@@ -49,7 +49,6 @@ func parseTree(file string, content []byte) (*configTree, error) {
 	if t.root.Kind != yaml.MappingNode {
 		return nil, fmt.Errorf("%s:%d: expected a mapping at the top level, got %s", file, t.root.Line, describeKind(t.root))
 	}
-	t.rejectMisplacedCacheFields(t.root, "")
 	t.validateMapping(t.root, knownKeys(), "", nil)
 	return t, nil
 }

@@ -26,7 +26,7 @@ const stdinSource = "STDIN"
 // readManifests parses manifests as kubectl parses standard input. It first checks that the API server is reachable,
 // because kubectl would report a connection failure as a validation error.
 func (r *execution) readManifests(manifests []byte, namespace, selector string) (*resource.Result, error) {
-	if err := safeyaml.CheckManifests(manifests); err != nil { // Earlier bridges do not check the limits.
+	if err := safeyaml.CheckManifests(manifests); err != nil { // The agent does not rely on the bridge for its limits.
 		return nil, fmt.Errorf("cannot read the manifests: %w", err)
 	}
 	if _, err := r.ToDiscoveryClient(); err != nil {

@@ -126,7 +126,7 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 
 func parseAssignment(cfg *config.Config, a *linkv1.Assign) (config.Account, error) {
 	if cfg.OwnAccountsOnly {
-		// Bridges of 0.5.0 and earlier ignore the agent's request to send no assignments.
+		// The cluster's owner decides, whatever a bridge sends.
 		return config.Account{}, errDynamicAccountsDisabled
 	}
 	account, err := config.ParseDynamicAccount(a)

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -169,12 +168,9 @@ func (f *Fleet) reconcile(ctx context.Context, cfg *config.Config) {
 func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAccount) {
 	f.cfg = cfg
 	settings := sharedSettingsFrom(cfg)
-	if len(cfg.Refused) > 0 { // The account may be rejected for a mistyped cacheFields, which must not widen the rows.
-		settings.cacheFields = cmp.Or(settings.cacheFields, f.settings.cacheFields)
-	}
 	settingsChanged := !reflect.DeepEqual(f.settings, settings)
 	if settingsChanged {
-		f.log.Info("selected the cached fields", "cache_fields", cmp.Or(settings.cacheFields, cachefields.Full))
+		f.log.Info("selected the cached fields", "cache_fields", settings.cacheFields)
 	}
 	f.settings = settings
 	vaultChanged := f.updateSecretReader(cfg.Secrets.Vault)

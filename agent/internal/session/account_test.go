@@ -28,7 +28,8 @@ func newAttachedAccount(t *testing.T) (*accountSink, *fakeBackend) {
 	s.feedStateMachine(s.stateMachine.Connected)
 	nextFrame(s, s.nextSessionFrame)
 	s.receiveFrame(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
-		Capability: uint32(link.Current), CatsFormat: cats.Format, InventoryCredit: 1 << 20}}})
+		Capability: uint32(link.Current), MaximumFrameBytes: link.MaxFrameBytes,
+		CatsFormat: cats.Format, InventoryCredit: 1 << 20}}})
 	s.receiveFrame(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{
 		Attached: &linkv1.Attached{Account: "a", Epoch: 1}}})
 	return a, cluster.fakeBackend

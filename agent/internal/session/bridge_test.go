@@ -20,6 +20,7 @@ import (
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
+	"github.com/fairlead/fairlead/proto/proof"
 )
 
 // waitTimeout limits how long a test waits for a condition.
@@ -102,7 +103,7 @@ func (b *fakeBridge) Enrol(ctx context.Context, request *agentv1.EnrolRequest) (
 
 func (b *fakeBridge) Session(stream agentv1.AgentService_SessionServer) error {
 	md, _ := metadata.FromIncomingContext(stream.Context())
-	if b.token != "" && strings.Join(md.Get("authorization"), ",") != "Bearer "+b.token {
+	if b.token != "" && strings.Join(md.Get(proof.TokenMetadata), ",") != b.token {
 		return status.Error(codes.Unauthenticated, "the token is not known")
 	}
 	p := &fakeSession{t: b.t, stream: stream, inventory: make(chan *fakeStream[linkv1.InventoryUp,
@@ -207,7 +208,8 @@ func (p *fakeSession) sendWelcome(credit uint64) {
 
 func (p *fakeSession) welcomeFrame(credit uint64) *linkv1.SessionDown {
 	return &linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
-		Capability: uint32(link.Current), CatsFormat: cats.Format, Bridge: "scripted", Session: "s",
+		Capability: uint32(link.Current), MaximumFrameBytes: link.MaxFrameBytes,
+		CatsFormat: cats.Format, Bridge: "scripted", Session: "s",
 		SessionSecret:       p.secret,
 		HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: credit, MaximumBodyBytes: 1 << 20}}}
 }

@@ -32,12 +32,12 @@ func unresponsiveAddress(t *testing.T) string {
 
 func TestDial_AbandonsUnresponsiveAddressWhileOperationsWait(t *testing.T) {
 	t.Parallel()
-	const absentWait = 15 * time.Second
+	const reconnectTimeout = 15 * time.Second
 	d := &dialer{cfg: Config{Plaintext: true, NoProxy: true}}
 	conn, err := d.dial(unresponsiveAddress(t), nil)
 	must.NoError(t, err)
 	defer conn.Close()
-	_, err = agentv1.NewAgentServiceClient(conn).Session(must.Context(t, absentWait))
+	_, err = agentv1.NewAgentServiceClient(conn).Session(must.Context(t, reconnectTimeout))
 	if status.Code(err) != codes.Unavailable {
 		t.Errorf("got %v, want a failed connection", err)
 	}

@@ -42,9 +42,8 @@ type connCredentials struct {
 	// certificate is the client certificate, and may be nil. The agent proves that it holds the private key either in
 	// the TLS handshake or by signing a challenge on the session stream.
 	certificate *tls.Certificate
-	// token is a service account token, or the enrollment token if certificates cannot be used. legacyToken is the same
-	// token when it is sent in the "authorization" header instead. Older bridges read only that header.
-	token, legacyToken string
+	// token is a service account token, or the enrollment token if certificates cannot be used.
+	token string
 	// nonce is a random value that asks the bridge to send an authentication challenge. It is nil if the agent presents
 	// its certificate in the TLS handshake.
 	nonce []byte
@@ -85,9 +84,6 @@ func (s *Session) credentialsForConnection(ctx context.Context, address string) 
 			s.registerReplica(ctx)
 		}
 	}
-	if creds.token != "" && s.cfg.ProxyTokenSource == nil {
-		creds.token, creds.legacyToken = "", creds.token
-	}
 	if err != nil {
 		return creds, err
 	}
@@ -101,9 +97,6 @@ func (s *Session) credentialsForConnection(ctx context.Context, address string) 
 func (creds connCredentials) appendMetadata(ctx context.Context) context.Context {
 	if creds.token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, proof.TokenMetadata, creds.token)
-	}
-	if creds.legacyToken != "" {
-		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+creds.legacyToken)
 	}
 	if creds.nonce != nil {
 		ctx = metadata.AppendToOutgoingContext(ctx, proof.NonceMetadata, hex.EncodeToString(creds.nonce))

@@ -87,7 +87,7 @@ func TestAnswerChallenge_SignsOnlyForPinnedBridge(t *testing.T) {
 }
 
 func TestCredentials_SendTokenOnlyIfNoCertificateCanBeUsed(t *testing.T) {
-	const token, nonce, refusal = "authorization", proof.NonceMetadata, "fairlead-dynamic-accounts"
+	const token, nonce, refusal = proof.TokenMetadata, proof.NonceMetadata, "fairlead-dynamic-accounts"
 	pin := newTestCA(t).pin()
 	readToken := func() (string, error) { return "token", nil }
 	for name, c := range map[string]struct {

@@ -26,7 +26,7 @@ type startupGate struct {
 	isOpen bool
 	// blockedSince is when only single accounts started to block the gate.
 	blockedSince time.Time
-	// bridgeResponds is false for an older bridge. servedElsewhere is the bridge's last response.
+	// bridgeResponds is true if the bridge accepts problem reports. servedElsewhere is the bridge's last response.
 	bridgeResponds  bool
 	servedElsewhere map[string]bool
 	// verdicts has the last decision about each account.

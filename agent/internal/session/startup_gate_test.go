@@ -85,7 +85,8 @@ func TestReadiness_WaitsUntilBridgeAcceptsAccount(t *testing.T) {
 	p := b.nextSession()
 	p.receiveHello()
 	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
-		Capability: uint32(link.Current), CatsFormat: cats.Format, SessionSecret: p.secret, AcceptsProblemReports: true,
+		Capability: uint32(link.Current), MaximumFrameBytes: link.MaxFrameBytes,
+		CatsFormat: cats.Format, SessionSecret: p.secret, AcceptsProblemReports: true,
 		HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: 1 << 20, MaximumBodyBytes: 1 << 20}}})
 	must.Eventually(t, waitTimeout, "the agent is connected", func() bool { return a.State().Connected })
 	if notReadyReason() == "" {

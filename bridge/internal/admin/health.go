@@ -12,8 +12,8 @@ import (
 
 // Probes provides the state that the health endpoints report.
 type Probes struct {
-	// IsSidecar makes /readyz succeed even if startup is incomplete. The manifests of 0.6.0 and earlier probe a
-	// sidecar, and a failed probe would remove Clouddriver from its Service.
+	// IsSidecar makes /readyz succeed even if startup is incomplete. A failed probe of a sidecar
+	// would remove Clouddriver from its Service.
 	IsSidecar bool
 	// Ready reports whether startup is complete, and the reason if it is not.
 	Ready func() (ready bool, reason string)

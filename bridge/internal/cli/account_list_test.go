@@ -58,13 +58,6 @@ func TestAccountList_SeparatesHealthFromConnection(t *testing.T) {
 	expectOutput(t, "status", 0, "ACCOUNTS 5 Disconnected 1 (prod-us) Degraded 1 (prod-ap) Paused 1 (spare) Healthy 2")
 }
 
-func TestAccountList_RejectsASelectorOnAnOlderBridge(t *testing.T) {
-	t.Parallel()
-	(&fakeBridge{accounts: []*adminv1.Account{{Name: "old", State: "connected"}}}).start(t)
-	expectOutput(t, "account list", 0, "old Healthy Connected")
-	expectOutput(t, "account list -l env!=prod", cmdutil.ExitUnreachable, "does not report account labels")
-}
-
 func TestOutputName_IsRejectedBeforeTheCommandRuns(t *testing.T) {
 	t.Parallel()
 	setEnv(t, "FAIRLEAD_BRIDGE", stoppedServerURL(t))

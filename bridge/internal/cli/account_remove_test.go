@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -47,15 +45,13 @@ VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FA
 	expectOutput(t, "account remove a-live --dry-run", 0, "agent agent-1 is still connected")
 	expectOutput(t, "account remove nobody --dry-run", cmdutil.ExitNotFound)
 	expectOutput(t, "account remove none-* --yes", cmdutil.ExitNotFound, "no disconnected account matches none-*")
-	expectOutput(t, "account delete a-gone --yes", cmdutil.ExitNotFound, `run "fairlead account remove ACCOUNT --yes"`)
-	expectOutput(t, "account evict a-dynamic --yes", cmdutil.ExitFailed)
 	awaitAccounts(all)
 
 	expectOutput(t, "account remove a-* --yes", 0, "Removed account a-gone", "skipped 1 dynamic account (a-dynamic)")
 	awaitAccounts("a-dynamic a-live b-dynamic b-gone c-dynamic")
 	expectOutput(t, "account remove b-gone b-dynamic b-gone --yes", 0, "Removed account b-gone", "b-dynamic changed deleted")
 	expectOutput(t, "account remove a-* --include-dynamic --yes", 0, "a-dynamic changed deleted")
-	expectOutput(t, "account delete c-dynamic --yes", 0)
+	expectOutput(t, "account remove c-dynamic --yes", 0)
 	awaitAccounts("a-live")
 	expectOutput(t, "account remove a-live --yes", 0, "agent agent-1 is still connected", "Removed account a-live")
 }
@@ -93,22 +89,4 @@ func TestAccountRemove_ShowsConsequences(t *testing.T) {
 	expectOutput(t, "account remove shop-1 --dry-run -o json", 0, `"dryRun"`, `"impacts"`, `"blocked"`, `"unused"`)
 	expectOutput(t, "account remove shop-1 shop-2 --dry-run", 0, "Every rollout of group pair fails")
 	expectOutput(t, "account remove shop-1 --yes", 0, want...)
-}
-
-func TestAccountRemove_WorksWithoutPreview(t *testing.T) {
-	t.Parallel()
-	fakeOldBridge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/PreviewAccountRemoval") {
-			http.NotFound(w, r)
-			return
-		}
-		w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
-		if strings.Contains(r.Header.Get("Content-Type"), "json") {
-			_, _ = w.Write([]byte("{}"))
-		}
-	}))
-	defer fakeOldBridge.Close()
-
-	flags := " --bridge " + fakeOldBridge.URL + " --token-file " + writeTempFile(t, "token", "test")
-	expectOutput(t, "account remove prod --yes"+flags, 0, "the bridge is too old", "Removed account prod")
 }

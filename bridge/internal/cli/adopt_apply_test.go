@@ -123,7 +123,7 @@ func (a *adoptFixture) runUntilInterrupt(procedure, args string) string {
 func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
 	t.Parallel()
 	a := newAdoptFixture(t)
-	const apply = "adopt --apply --accounts own-* --wave 50% --watch 0s --wait 0s"
+	const apply = "adopt --apply --accounts own-* --wave 50% --soak 0s --wait 0s"
 	interruptedOut := a.runUntilInterrupt(adminv1connect.AdminServiceListOperationsProcedure, apply)
 	if !strings.Contains(interruptedOut, "2 accounts moved but not yet verified: own-1, own-2.") {
 		t.Errorf("unexpected output after Ctrl-C:\n%s", interruptedOut)

@@ -32,7 +32,7 @@ func TestAdopt_RejectsInvalidFlags(t *testing.T) {
 	for args, want := range map[string]string{
 		"adopt --rollback --yes --wave 1":    "--wave can be used only with --apply",
 		"adopt --rollback":                   "--yes",
-		"adopt --watch 1m":                   "--watch can be used only with --apply",
+		"adopt --soak 1m":                    "--soak can be used only with --apply",
 		"adopt --apply --wait -1s":           "--wait must not be negative, got -1s",
 		"adopt --rollback --yes --accounts=": "--accounts: at least one pattern",
 		"adopt --accounts prod/eu":           `--accounts: pattern "prod/eu"`,

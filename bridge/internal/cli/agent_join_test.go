@@ -32,7 +32,7 @@ func TestAgentJoin_WarnsIfAddressIsNotInCertificate(t *testing.T) {
 		"192.0.2.7:9091":                     false,
 		"bridges.example.com:9091 --proxied": false, // The agent verifies the proxy's certificate.
 	} {
-		out, code := runCLI(t, "agent join --account prod --address "+address)
+		out, code := runCLI(t, "agent join --account prod --agent-address "+address)
 		if code != 0 || !strings.Contains(out, "# --- Helm") ||
 			strings.Contains(out, "FAIRLEAD_AGENTS_TLS_NAMES") != warns {
 			t.Errorf("%s: exit code %d, want a warning: %t\n%s", address, code, warns, out)
@@ -43,9 +43,9 @@ func TestAgentJoin_WarnsIfAddressIsNotInCertificate(t *testing.T) {
 func TestAgentJoin_SupportsRBACAndStructuredOutput(t *testing.T) {
 	t.Parallel()
 	useBridge(t, "test")
-	const join = "agent join --account prod --address bridge.invalid:9091 "
+	const join = "agent join --account prod --agent-address bridge.invalid:9091 "
 	expectOutput(t, join+"--rbac view -o json", 0, `"rbac": "view"`, `"token": "flt_`, "rbac.level=view")
-	expectOutput(t, join+"--rights admin -o yaml", 0, "rbac: admin", "name: Helm")
+	expectOutput(t, join+"--rbac admin -o yaml", 0, "rbac: admin", "name: Helm")
 	expectOutput(t, join+"--rbac root", cmdutil.ExitUsage, "--rbac: ")
 }
 
@@ -53,7 +53,7 @@ func TestAgentJoin_RejectsTTLThatWouldNeverExpire(t *testing.T) {
 	t.Parallel()
 	useBridge(t, "test")
 	for _, ttl := range []string{"-1d", "500ms"} {
-		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --ttl="+ttl, cmdutil.ExitUsage,
+		expectOutput(t, "agent join --account prod --agent-address bridge.invalid:9091 --ttl="+ttl, cmdutil.ExitUsage,
 			"--ttl: must be at least 1s")
 	}
 	expectOutput(t, "token list", 0, "No tokens found")
@@ -124,7 +124,7 @@ func TestAgentJoin_FlagsOverrideBridgeRegistry(t *testing.T) {
 		{"", "registry.example.com/fairlead", "pull"},
 		{"--registry mirror.example.com --image-pull-secret mirror", "mirror.example.com", "mirror"},
 	} {
-		stdout, _ := runJoin(t, strings.Fields("-o json --label env=prod --read dev,ops "+test.flags)...)
+		stdout, _ := runJoin(t, strings.Fields("-o json --labels env=prod --read dev,ops "+test.flags)...)
 		var got struct {
 			Image, ImagePullSecret, Manifest string
 			Labels                           map[string]string
@@ -153,39 +153,18 @@ func TestAgentJoin_RejectsInvalidFlagsWithoutCreatingToken(t *testing.T) {
 		"--rbac deploy --values " + values: `"deploy" conflicts with rbac.level "view"`,
 		"--write=":                         "--write: the value is empty",
 		"--read dev,,ops":                  "--read: a role name is empty",
-		"--label prod":                     `--labels: invalid label "prod"`,
-		"--labels b=1,a=1 --label a=2":     `--labels: label "a" is set twice`,
+		"--labels prod":                    `--labels: invalid label "prod"`,
+		"--labels b=1,a=1 --labels a=2":    `--labels: label "a" is set twice`,
 		"--registry https://example.com":   "--registry: invalid registry",
 	} {
-		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 "+flags, cmdutil.ExitUsage, want)
+		expectOutput(t, "agent join --account prod --agent-address bridge.invalid:9091 "+flags, cmdutil.ExitUsage, want)
 	}
-	for _, text := range []string{"rbac:\n  namespaces:\n", "rbac: {<<: {namespaces: ~}}"} {
+	for _, text := range []string{"rbac:\n  namespaces:\n", "rbac: {<<: {namespaces: ~}}", "rbac: {namespaces: []}"} {
 		must.NoError(t, os.WriteFile(values, []byte(text), 0o600))
-		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --values "+values, cmdutil.ExitUsage,
+		expectOutput(t, "agent join --account prod --agent-address bridge.invalid:9091 --values "+values, cmdutil.ExitUsage,
 			"rbac.namespaces is empty")
 	}
 	expectOutput(t, "token list", 0, "No tokens found")
-}
-
-// An empty list was the chart's default up to 0.5.0.
-func TestAgentJoin_RejectsEmptyNamespacesOnlyForLimitedAccount(t *testing.T) {
-	t.Parallel()
-	b, _ := useBridge(t, "test")
-	hello := bridgetest.NewHello("agent-1", "limited", "unlimited")
-	hello.GetAccounts()[0].Namespaces = []string{"shop"}
-	b.ConnectAgent(hello)
-	b.WaitFor("the accounts are listed", func() bool {
-		out, _ := runCLI(t, "account list")
-		return strings.Count(out, "limited") == 2
-	})
-	values := filepath.Join(t.TempDir(), "values.yaml")
-	must.NoError(t, os.WriteFile(values, []byte("rbac: {namespaces: []}"), 0o600))
-
-	join := "agent join --export --address bridge.invalid:9091 --values " + values + " --account "
-	for _, account := range []string{"new", "unlimited"} {
-		expectOutput(t, join+account, 0, "kind: ClusterRoleBinding", "rbac.namespaces is empty")
-	}
-	expectOutput(t, join+"limited", cmdutil.ExitUsage, "rbac.namespaces is empty", "shop")
 }
 
 func TestAgentJoin_BindsTokenOnlyWithEnrollmentWindow(t *testing.T) {
@@ -193,7 +172,7 @@ func TestAgentJoin_BindsTokenOnlyWithEnrollmentWindow(t *testing.T) {
 	useBridge(t, "test")
 	for flags, want := range map[string]string{"0": "at least 1s", "-1h": "at least 1s", "500ms": "at least 1s",
 		"1h --ttl 1d": "--ttl: cannot be combined"} {
-		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --enroll-within="+flags,
+		expectOutput(t, "agent join --account prod --agent-address bridge.invalid:9091 --enroll-within="+flags,
 			cmdutil.ExitUsage, want)
 	}
 	expectOutput(t, "token list", 0, "No tokens found")

@@ -30,15 +30,14 @@ func (b stepEchoBridge) ReplaceAuthority(
 	}), nil
 }
 
-func TestCA_NewAndReleasedNamesRunTheSameStep(t *testing.T) {
+func TestCA_RunsTheStepOfEachCommand(t *testing.T) {
 	t.Parallel()
 	_, handler := adminv1connect.NewAdminServiceHandler(stepEchoBridge{progress: &adminv1.RotationProgress{}})
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	flags := " --bridge " + server.URL + " --token-file " + writeTempFile(t, "token", "fla_x")
 	for name, step := range map[string]string{
-		"show": "", "generate": "prepare", "activate": "replace", "retire": "finish",
-		"prepare": "prepare", "replace": "replace", "finish": "finish", "rollback": "rollback",
+		"show": "", "generate": "prepare", "activate": "replace", "retire": "finish", "rollback": "rollback",
 	} {
 		if out, code := runCLI(t, "ca "+name+flags); code != 0 || !strings.Contains(out, "step="+step+";") {
 			t.Errorf("fairlead ca %s: exit code %d, want step %q in\n%s", name, code, step, out)
@@ -58,16 +57,6 @@ func TestCA_HelpOmitsReleasedNames(t *testing.T) {
 	if want := []string{"activate", "generate", "retire", "rollback", "show"}; !slices.Equal(listed, want) {
 		t.Errorf("help lists %v, want %v", listed, want)
 	}
-}
-
-func TestCAActivate_RequiresConsentOnAnOlderBridge(t *testing.T) {
-	t.Parallel()
-	_, handler := adminv1connect.NewAdminServiceHandler(stepEchoBridge{})
-	server := httptest.NewServer(handler)
-	defer server.Close()
-	command := "ca activate --bridge " + server.URL + " --token-file " + writeTempFile(t, "token", "fla_x")
-	expectOutput(t, command, cmdutil.ExitFailed, "too old to check its agents", "--allow-unverified")
-	expectOutput(t, command+" --allow-unverified", 0, "step=replace;", "cannot reconnect until you add it")
 }
 
 func TestCA_ForceListsTheClientsThatItLocksOut(t *testing.T) {

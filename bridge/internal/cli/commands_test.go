@@ -61,7 +61,7 @@ func startBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.D
 	return b, d
 }
 
-func TestAccount_ShowPauseAndEvict(t *testing.T) {
+func TestAccount_ShowPauseAndRemove(t *testing.T) {
 	t.Parallel()
 	b, d := useBridge(t, "v1.1.0")
 	agent := b.ConnectAgent(bridgetest.NewHello("agent-1", "prod", "ill"))
@@ -72,7 +72,7 @@ func TestAccount_ShowPauseAndEvict(t *testing.T) {
 	})
 	reportedAt := time.Now()
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
-		Problem: `pods is forbidden: User "x" cannot list resource`}}})
+		ProblemCode: "Forbidden", Problem: `pods is forbidden: User "x" cannot list resource`}}})
 	b.WaitFor("the problem is listed", func() bool {
 		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "forbidden")
@@ -135,10 +135,10 @@ func TestAccount_ShowPauseAndEvict(t *testing.T) {
 	expect("operation list -o wide", 0, "OUTCOME", "REASON")
 	expect("operations", 0, "OUTCOME")
 	expect("operation show none", cmdutil.ExitNotFound)
-	expect("account evict prod", cmdutil.ExitUsage, "--yes")
+	expect("account remove prod", cmdutil.ExitUsage, "--yes")
 	// The agent is still connected.
-	expect("account evict pr* --yes", cmdutil.ExitNotFound, "no disconnected account matches pr*")
-	expect("account evict prod --yes", 0, "Removed account prod", "An agent that still declares")
+	expect("account remove pr* --yes", cmdutil.ExitNotFound, "no disconnected account matches pr*")
+	expect("account remove prod --yes", 0, "Removed account prod", "An agent that still declares")
 	expect("log-level", 0, "debug")
 	expect("log-level warn", 0, "warn")
 	expect("log-level loud", cmdutil.ExitUsage, `invalid level "loud"`)
@@ -150,13 +150,12 @@ func TestUnsupportedAgent_IsRejectedAndReported(t *testing.T) {
 	t.Parallel()
 	b, _ := useBridge(t, "test")
 	old := bridgetest.NewHello("relic", "prod")
-	old.Capability = 0
+	old.Agent.Version = "v0.6.0"
+	const reason = "unsupported version: the agent has version 0.6.0; upgrade it to 0.7.0 first"
 	closeFrame := b.ConnectAgent(old).WaitForFrame("the rejection", func(f *linkv1.SessionDown) bool {
 		return f.GetClose() != nil
 	}).GetClose()
-	if closeFrame.GetCode() != linkv1.Close_CODE_REFUSED ||
-		!strings.Contains(closeFrame.GetReason(),
-			`agent version "v1.0.0" has capability level 0, but this bridge requires at least 2; upgrade the agent`) {
+	if closeFrame.GetCode() != linkv1.Close_CODE_REFUSED || closeFrame.GetReason() != reason {
 		t.Error(closeFrame)
 	}
 	b.ConnectAgent(bridgetest.NewHello("fresh", "prod")).WaitForFrame("the welcome", func(f *linkv1.SessionDown) bool {
@@ -169,13 +168,13 @@ func TestUnsupportedAgent_IsRejectedAndReported(t *testing.T) {
 		})
 		out, code := runCLI(t, args)
 		if code != 0 || !strings.Contains(out, "relic") || !strings.Contains(out, "rejected") ||
-			!strings.Contains(out, "not supported: the agent has capability level 0") ||
+			!strings.Contains(out, reason) ||
 			strings.Contains(out, "fresh") != want {
 			t.Errorf("%s: %d\n%s", args, code, out)
 		}
 	}
 	if out, code := runCLI(t, "doctor"); code != cmdutil.ExitCheckFailed ||
-		!strings.Contains(out, "agent relic (version v1.0.0) is too old") ||
+		!strings.Contains(out, "agent relic (version v0.6.0) is too old") ||
 		!strings.Contains(out, "upgrade the agent to the bridge's version") {
 		t.Errorf("%d\n%s", code, out)
 	}

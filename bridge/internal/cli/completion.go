@@ -57,9 +57,9 @@ func (o completionProvider) argumentCompleter(path string) completer {
 	case "account show", "account pause", "account release", "account resync", "account allow-replacement",
 		"account acknowledge":
 		return positionalCompleter(o.completeAccounts)
-	case "account list", "account remove", "account evict", "account resume", "agent upgrade", "freeze", "uninstall":
+	case "account list", "account remove", "account resume", "agent upgrade", "freeze", "uninstall":
 		return variadicCompleter(o.completeAccounts)
-	case "account activate", "account deactivate", "account delete", "account seal", "account unseal",
+	case "account activate", "account deactivate", "account seal", "account unseal",
 		"account dynamic":
 		return variadicCompleter(o.completeDynamicAccounts)
 	case "account add":

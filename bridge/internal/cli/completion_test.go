@@ -33,7 +33,7 @@ func TestCompletion_CompletesArgumentsAndFlags(t *testing.T) {
 	addInactiveAccount(t, "spare")
 	expectOutput(t, "freeze sp* --for 1d --reason test", 0)
 	token := regexp.MustCompile(`tokenId: "?(\w+)`).FindStringSubmatch(
-		expectOutput(t, "agent join --account new --address bridge.invalid:9091 -o yaml", 0))[1]
+		expectOutput(t, "agent join --account new --agent-address bridge.invalid:9091 -o yaml", 0))[1]
 	for line, want := range map[string]string{
 		"account show ": "shop-1", "account remove shop-1 ": "shop-2", "account activate ": "spare",
 		"uninstall --check ": "shop-1", "operations --account ": "shop-2", "group sync shops --account ": "shop-1",

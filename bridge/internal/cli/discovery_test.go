@@ -323,7 +323,7 @@ func (f *clusterFixture) testCommandFlags(t *testing.T) {
 	f.runPod(t, f.first, podOptions{namespace: "spinnaker", name: "clouddriver-1"})
 	const notice = `Using the bridge in pod spinnaker/clouddriver-1 (context "prod").` + "\n"
 	out, stderr, err := executeCLI(t, strings.Fields(
-		"agent join --account a --address bridge.example.com:443 --namespace agents --bridge-namespace spinnaker")...)
+		"agent join --account a --agent-address bridge.example.com:443 --namespace agents --bridge-namespace spinnaker")...)
 	if err != nil || strings.Count(stderr, notice) != 1 || strings.Contains(out, notice) ||
 		!strings.Contains(out, "namespace agents") {
 		t.Errorf("agent join: %v\n%s\n%s", err, stderr, out)

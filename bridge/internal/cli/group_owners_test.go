@@ -17,14 +17,13 @@ import (
 const (
 	exposureMessage = "agents of several owners can join"
 	setLabelGroup   = "group set prod --accounts * --labels env=prod"
-	joinLabAgent    = "agent join --export --address bridge.invalid:9091 --account lab-1"
+	joinLabAgent    = "agent join --export --agent-address bridge.invalid:9091 --account lab-1"
 )
 
-func newOwnersFixture(t *testing.T, requireNamedOwners bool) *groupFixture {
+func newOwnersFixture(t *testing.T) *groupFixture {
 	t.Helper()
 	f := &groupFixture{t: t, db: storetest.Migrated(t)}
 	cfg := bridgetest.NewConfig(t, f.db.DSN)
-	cfg.Accounts.RequireNamedOwners = requireNamedOwners
 	f.startBridge(cfg)
 	return f
 }
@@ -68,33 +67,17 @@ func (f *groupFixture) awaitNoExposure() {
 	})
 }
 
-func TestUnnamedOwners_CauseWarningsInExistingInstallation(t *testing.T) {
+func TestUnnamedOwners_AreRejected(t *testing.T) {
 	t.Parallel()
-	f := newOwnersFixture(t, false)
+	f := newOwnersFixture(t)
 	expectNoExposure(t, "token create --accounts edge-*")
 	expectNoExposure(t, setLabelGroup)
 	expectNoExposure(t, "token create --accounts edge-*")
 	expectNoExposure(t, "token create --role account-manager --accounts team-*")
-
-	expectOutput(t, joinLabAgent, 0, exposureMessage, "the new token (lab-1)")
-	expectOutput(t, "token create --accounts qa-*", 0, exposureMessage, "the new token (qa-*)")
-	expectOutput(t, setLabelGroup, 0, exposureMessage, "(edge-*)", "(lab-1)", "(qa-*)")
-	expectOutput(t, "group create eu --accounts * --zones eu --dry-run", 0, exposureMessage)
-	f.await("status", "fairlead group edit prod --accounts PATTERN")
-
-	expectNoExposure(t, "group edit prod --accounts edge-*,qa-*")
-	f.awaitNoExposure()
-}
-
-func TestUnnamedOwners_AreRejectedInNewInstallation(t *testing.T) {
-	t.Parallel()
-	f := newOwnersFixture(t, true)
-	expectNoExposure(t, "token create --accounts edge-*")
-	expectNoExposure(t, setLabelGroup)
 	expectOutput(t, "token create --accounts lab-*", cmdutil.ExitFailed, exposureMessage, `group "prod"`)
 	expectOutput(t, joinLabAgent, cmdutil.ExitFailed, exposureMessage)
-	if n := f.db.CountRows(t, "fairlead_token", "TRUE"); n != 1 {
-		t.Errorf("%d tokens exist, want 1", n)
+	if n := f.db.CountRows(t, "fairlead_token", "TRUE"); n != 3 {
+		t.Errorf("%d tokens exist, want 3", n)
 	}
 
 	expectNoExposure(t, "group edit prod --accounts edge-*")
@@ -106,9 +89,9 @@ func TestUnnamedOwners_AreRejectedInNewInstallation(t *testing.T) {
 	expectNoExposure(t, "group edit prod --accounts * --except lab-*")
 }
 
-func TestUnnamedOwners_GetNoManifestsFromConfiguredGroupInNewInstallation(t *testing.T) {
+func TestUnnamedOwners_GetNoManifestsFromConfiguredGroup(t *testing.T) {
 	t.Parallel()
-	f := newOwnersFixture(t, true)
+	f := newOwnersFixture(t)
 	edgeToken := f.bridge.Token("edge-*")
 	labToken := f.bridge.Token("lab-*")
 	must.NoError(t, f.bridge.Stop())

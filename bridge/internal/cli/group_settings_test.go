@@ -26,11 +26,11 @@ func TestGroupSettings_AreShownUnderTheirFileKeys(t *testing.T) {
 		expectOutput(t, "group set eu --accounts shop-* --readiness-timeout 5m"+flag, 0,
 			`removes the settings {maxFailures: 1}`, "fairlead group edit")
 	}
-	if out := expectOutput(t, "group set eu --accounts shop-1 --settle 1m", 0); hasWarning(out) {
+	if out := expectOutput(t, "group set eu --accounts shop-1 --readiness-timeout 1m", 0); hasWarning(out) {
 		t.Errorf("got %q, want no warning", out)
 	}
 	expectOutput(t, "group edit eu --auto-rollback --max-failures 1", 0)
-	out := expectOutput(t, "group set eu --accounts shop-1 --settle 1m --auto-rollback=false --max-failures 0", 0)
+	out := expectOutput(t, "group set eu --accounts shop-1 --readiness-timeout 1m --auto-rollback=false --max-failures 0", 0)
 	if hasWarning(out) {
 		t.Errorf("got %q, want no warning about settings that flags turn off", out)
 	}

@@ -7,27 +7,19 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
 
-func TestGroupSet_AcceptsNewAndReleasedNames(t *testing.T) {
+func TestGroupSet_StoresTheFlags(t *testing.T) {
 	t.Parallel()
 	f := newGroupFixture(t)
 	f.connect("shop-1")
-	for name, flags := range map[string]string{
-		"new": "--readiness-timeout 1d --max-failures 2 --skip-disconnected --wait-for-disconnected 5m",
-		"old": "--settle 1d --maximum-failures 2 --skip-absent --await-absent 5m",
-	} {
-		expectOutput(t, "group set "+name+" --accounts shop-* "+flags, 0, "Saved group "+name)
-		f.await("group list -o name", name+"\n")
-		out, _ := runCLI(t, "group show "+name+" -o json")
-		for _, want := range []string{`settle\":\"24h`, `maximumFailures\":2`, `skipAbsent\":true`, `awaitAbsent\":\"5m`} {
-			if !strings.Contains(out, want) {
-				t.Errorf("%s: the definition lacks %s:\n%s", flags, want, out)
-			}
-		}
-		expectOutput(t, "group delete "+name, 0, "Deleted group "+name)
-	}
+	const flags = "--readiness-timeout 1d --max-failures 2 --skip-disconnected --wait-for-disconnected 5m"
+	expectOutput(t, "group set extra --accounts shop-* "+flags, 0, "Saved group extra")
+	f.await("group list -o name", "extra\n")
+	expectOutput(t, "group show extra -o json", 0,
+		`settle\":\"24h`, `maximumFailures\":2`, `skipAbsent\":true`, `awaitAbsent\":\"5m`)
+	expectOutput(t, "group delete extra", 0, "Deleted group extra")
+
 	expectOutput(t, "group set g --accounts a --readiness-timeout 1day", cmdutil.ExitUsage, `invalid duration "1day"`)
 	expectOutput(t, "group reset", 0, "Reset the circuit breaker")
-	expectOutput(t, "group release", 0, "Reset the circuit breaker")
 }
 
 func TestGroupName_IsRecognizedWhereAnAccountIsExpected(t *testing.T) {

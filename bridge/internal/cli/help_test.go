@@ -103,7 +103,7 @@ func TestParseExample_RejectsMistakes(t *testing.T) {
 	t.Parallel()
 	for _, example := range []string{
 		"fairlead account shwo a", "fairlead account show", "fairlead status --all | less", "fairlead status -o name",
-		"fairlead account evict a", "fairlead group set g --settle 1m", "fairlead operations --since 1w",
+		"fairlead group set g --setle 1m", "fairlead operations --since 1w",
 	} {
 		if _, err := parseExample(exampleCommands(example)[0]); err == nil {
 			t.Errorf("%s was accepted", example)
@@ -111,18 +111,16 @@ func TestParseExample_RejectsMistakes(t *testing.T) {
 	}
 }
 
-func TestHelp_GroupsCommandsAndHidesOldNames(t *testing.T) {
+func TestHelp_GroupsCommands(t *testing.T) {
 	t.Parallel()
 	expectOutput(t, "help exit-codes", 0, "130 Interrupted")
 	expectOutput(t, "help connecting", 0, "--bridge-pod string")
 	expectOutput(t, "--help", 0, "Cluster Commands: account", "fairlead exit-codes")
 	for args, unwanted := range map[string][]string{
 		"":            {"Exit codes:", "Additional Commands"},
-		"account":     {"evict", "\n  delete", "Additional Commands"},
-		"group":       {"release"},
+		"account":     {"Additional Commands"},
 		"group reset": {"--bridge-pod"},
-		"group set":   {"--settle", "absent", "--maximum-failures"},
-		"agent join":  {"--rights", "(default 0"},
+		"agent join":  {"(default 0"},
 	} {
 		out := expectOutput(t, args+" --help", 0)
 		for _, text := range unwanted {
@@ -130,6 +128,14 @@ func TestHelp_GroupsCommandsAndHidesOldNames(t *testing.T) {
 				t.Errorf("fairlead %s --help contains %q", args, text)
 			}
 		}
+	}
+}
+
+func TestCommands_HaveNoHiddenNames(t *testing.T) {
+	t.Parallel()
+	for _, example := range []string{"account evict a", "group release", "ca replace", "adopt --watch 1m",
+		"agent join --account a --rights admin", "token revoke a --yes", "group set g --settle 1m"} {
+		expectOutput(t, example, cmdutil.ExitUsage, "unknown")
 	}
 }
 
@@ -154,13 +160,9 @@ func TestHelp_OverlappingCommandsReferToTheDocumentedOne(t *testing.T) {
 		"account add":               "agent join",
 		"account allow-replacement": "adopt --apply",
 		"account deactivate":        "adopt --rollback",
-		"account delete":            "account remove",
-		"account evict":             "account remove",
 		"account release":           "adopt --rollback",
 		"account remove":            "adopt --rollback",
-		"ca replace":                "ca activate",
 		"doctor":                    "status",
-		"group release":             "group reset",
 		"group set":                 "group create",
 		"token create":              "agent join",
 	} {

@@ -125,14 +125,11 @@ func TestMaintenance_InPollingMode(t *testing.T) {
 	t.Run("a running bridge", func(t *testing.T) {
 		d := newEmptyDatabase(t)
 		b := useBridgeInMode(t, d.DSN, config.CacheModePolling)
-		expectOutput(t, "doctor", 0, "stay inactive if Clouddriver keeps its cache in Redis")
 		b.StartFakePlugin()
 		b.WaitFor("the plugin without a self-check is reported", func() bool {
 			out, _ := runCLI(t, "doctor")
 			return strings.Contains(out, "has not reported Clouddriver's cache")
 		})
-		reportFakeSelfCheck(t, b, "")
-		expectOutput(t, "doctor", cmdutil.ExitCheckFailed, "1 error", "the plugin is too old for polling mode")
 		for _, cache := range []string{"sql", "redis"} {
 			reportFakeSelfCheck(t, b, cache)
 			expectOutput(t, "doctor"+redis, 0, "0 errors, 1 warning", "no accounts yet", "mode polling")

@@ -165,7 +165,7 @@ func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 		`{"name":"team-a-2","namespaces":["shop"],"kubeconfigContents":`+quoteJSON(t, testKubeconfig)+`}`); code != 200 {
 		t.Fatal(code, body)
 	}
-	f.expectOutput(0, "account delete team-a-3 --yes", "team-a-3 changed deleted")
+	f.expectOutput(0, "account remove team-a-3 --yes", "team-a-3 changed deleted")
 	f.expectOutput(cmdutil.ExitFailed, "migrate armory --rollback --wave 1 --yes", "team-a-1 rolled back",
 		"team-a-2 not rolled back the account was modified after the migration", "team-a-3 rolled back", "2 of 3 accounts")
 	f.expectOutput(0, "migrate armory --rollback --accounts team-a-* --force --yes", "team-a-2 rolled back", "1 of 1 accounts")

@@ -38,8 +38,7 @@ func TestMoveStates_AreNoProblem(t *testing.T) {
 	f.expectOutput(0, "freeze prod --for 1h --reason sale")
 	f.expectMovingAccount("Waiting", "1 waiting")
 	f.awaitOutput("doctor --all", "the built-in provider still serves prod")
-	f.expectOutput(0, "account list --state degraded -o json", `"health": "degraded"`, `"state": "refused"`,
-		`"detailedState": "waiting"`)
+	f.expectOutput(0, "account list --state waiting -o json", `"health": "waiting"`, `"state": "waiting"`)
 
 	f.expectOutput(0, "unfreeze prod")
 	f.Post("/fairlead.admin.v1.AdminService/ApplyMigration", `{"scope": {"accounts": ["*"], "clouddriver": true}}`)

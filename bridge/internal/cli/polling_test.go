@@ -82,7 +82,7 @@ func TestPollingMode_AdoptWaitsForAPIServerInsteadOfCache(t *testing.T) {
 	t.Parallel()
 	f := newPollingFixture(t)
 	agent := f.connectAgent("eu")
-	const apply = "adopt --apply --wave 100% --watch 0s --wait "
+	const apply = "adopt --apply --wave 100% --soak 0s --wait "
 	f.expectOutput(cmdutil.ExitFailed, apply+"0s", "2 of 2 accounts are not usable")
 	f.waitForOutput(apply+"0s",
 		"own-1 is connected, but its agent has not reached the API server yet own-2 is connected")

@@ -88,7 +88,8 @@ func TestDeactivate_WarnsAboutFreeze(t *testing.T) {
 	}
 }
 
-// interruptRollback starts a rollback, and interrupts it when the list of accounts has each of the fields.
+// interruptRollback starts a rollback, and interrupts it when the list of accounts has each of the fields,
+// except for those that start with "!".
 func (f *armoryFixture) interruptRollback(t *testing.T, fields ...string) {
 	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -105,7 +106,10 @@ func (f *armoryFixture) interruptRollback(t *testing.T, fields ...string) {
 	f.WaitFor(fmt.Sprint("the account has ", fields), func() bool {
 		_, out := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		compact := strings.Join(strings.Fields(out), "")
-		return !slices.ContainsFunc(fields, func(field string) bool { return !strings.Contains(compact, field) })
+		return !slices.ContainsFunc(fields, func(field string) bool {
+			field, isAbsent := strings.CutPrefix(field, "!")
+			return strings.Contains(compact, field) == isAbsent
+		})
 	})
 	interrupt()
 	if err := <-ended; err == nil {
@@ -117,7 +121,7 @@ func TestRollback_LeavesAgentWaitingAfterInterruptedSwitch(t *testing.T) {
 	t.Parallel()
 	f, plugin := newMovedFixture(t)
 	resumeReloads := plugin.PauseReloads()
-	f.interruptRollback(t, `"detailedState":"returning"`)
+	f.interruptRollback(t, `"state":"returning"`)
 
 	resumeReloads()
 	f.awaitOutput("account list --state waiting", "prod")
@@ -130,7 +134,7 @@ func TestRollback_LeavesAgentWaitingAfterInterruptedPoll(t *testing.T) {
 	t.Parallel()
 	f, plugin := newMovedFixture(t)
 	plugin.SetPollResult(clouddriverv1.Polls_RESULT_UNSPECIFIED)
-	f.interruptRollback(t, `"detailedState":"returning"`, `"state":"refused"`)
+	f.interruptRollback(t, `"state":"returning"`, `!"lastSeen"`)
 
 	plugin.SetPollResult(clouddriverv1.Polls_RESULT_SUCCEEDED)
 	f.awaitOutput("account list --state waiting", "prod")

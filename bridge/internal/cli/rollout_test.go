@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -20,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
@@ -89,7 +89,7 @@ func (f *groupFixture) record(id, target string, state rollout.State) {
 	plan, err := json.Marshal(map[string]any{"rollout": state})
 	must.NoError(f.t, err)
 	must.NoError(f.t, f.db.Open(f.t).CreateRollout(f.t.Context(), store.Rollout{
-		ID: id, Group: "shops", Verb: "deploy", Target: target, Owner: "other", Bridge: "other",
+		ID: id, Group: "shops", Verb: "deploy", Target: target, TargetKey: target, Owner: "other", Bridge: "other",
 		State: string(state.Outcome), Plan: string(plan), EncryptedCommand: []byte{},
 	}))
 	// A heartbeat in the future keeps the rollout alive however slow the test is.
@@ -253,7 +253,8 @@ func TestGroupShow_FoldsWavesOfAllRunningRollouts(t *testing.T) {
 		large.Members = append(large.Members, m)
 	}
 	f.record("LARGE", "shop/Deployment web", large)
-	f.record("PAUSED", "shop/Deployment api", rollout.State{Outcome: rollout.Running, Reason: "paused: " + maliciousText})
+	f.record("PAUSED", "shop/Deployment api", rollout.State{Outcome: rollout.Running, ReasonCode: reasoncode.Paused,
+		Reason: "paused: " + maliciousText})
 	f.record("LOST", "shop/Deployment cart", rollout.State{Outcome: "interrupted"})
 	expectOutput(t, "group show shops", 0, "ROLLOUT LARGE", "ROLLOUT PAUSED", "1 193 clusters healthy",
 		"shop-197 and 2 more failed yes quota exceeded", "-o wide", "PROBLEM no account matches")
@@ -291,15 +292,4 @@ func TestStatus_ReportsUnreadableRollouts(t *testing.T) {
 	f.db.Exec(t, `RENAME TABLE fairlead_group_change TO unreadable`)
 	expectOutput(t, "status", 0, "cannot check rollouts", `group "empty"`)
 	expectOutput(t, "doctor --all", 0, "warning groups-rollouts")
-}
-
-func TestGroupCommands_ExplainOlderBridge(t *testing.T) {
-	t.Parallel()
-	older := httptest.NewServer(http.NotFoundHandler())
-	defer older.Close()
-	setEnv(t, "FAIRLEAD_BRIDGE", older.URL)
-	setEnv(t, "FAIRLEAD_ADMIN_TOKEN_FILE", writeTempFile(t, "token", "token"))
-	for _, verb := range []string{"show", "status --watch", "abort"} {
-		expectOutput(t, "group "+verb+" shops", cmdutil.ExitUnreachable, "does not support this command", "upgrade")
-	}
 }

@@ -138,7 +138,7 @@ func TestInterrupt_StopsBlockedCommand(t *testing.T) {
 		}
 	}()
 	env := append(os.Environ(), "FAIRLEAD_DATABASE_DSN=fairlead@tcp("+database.Addr().String()+")/clouddriver")
-	for _, args := range []string{"status", "account list", "doctor", "support-bundle", "ca replace", "upgrade check",
+	for _, args := range []string{"status", "account list", "doctor", "support-bundle", "ca activate", "upgrade check",
 		"uninstall --check"} {
 		var out bytes.Buffer
 		c := exec.CommandContext(t.Context(), program, append(strings.Fields(args), "--bridge", bridge.URL,

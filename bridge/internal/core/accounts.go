@@ -20,7 +20,7 @@ func (c *Core) newDirectory() *directory.Directory {
 		Store:         c.Store,
 		BridgeName:    c.Config.Name,
 		Version:       c.Version,
-		AgentsAddress: c.Config.Agents.Own,
+		AgentsAddress: c.Config.Agents.DirectAddress,
 		Capacity:      func() string { return c.Sessions.Admission.Capacity().Encode(c.Version) },
 		Metrics:       c.Metrics,
 		Log:           c.Log,
@@ -36,12 +36,11 @@ func (c *Core) newRegistry() *accounts.Registry {
 		Polling:               c.Config.Cache.IsPolling(),
 		Log:                   c.Log,
 		DisconnectedRetention: c.Config.Accounts.RemoveAfter,
-		RequireMoveApproval:   c.Config.Accounts.RequireMoveApproval,
 		IsRejected:            c.isRejected,
 		BridgeName:            c.Config.Name,
 		Limits: decision.Limits{
-			MaxAccounts: c.Config.Accounts.Maximum, MaxAccountsPerIdentity: c.Config.Accounts.MaximumOfIdentity,
-			MaxBytes: c.Config.Accounts.MaximumBytes, MaxBytesPerIdentity: c.Config.Accounts.MaximumBytesOfIdentity,
+			MaxAccounts: c.Config.Accounts.Maximum, MaxAccountsPerIdentity: c.Config.Accounts.MaximumPerIdentity,
+			MaxBytes: c.Config.Accounts.MaximumBytes, MaxBytesPerIdentity: c.Config.Accounts.MaximumBytesPerIdentity,
 		},
 		ApplicationsTable: c.Store.Dialect().TableName(c.Config.Cache.TableNamespace, cats.Applications, false),
 		ClustersTable:     c.Store.Dialect().TableName(c.Config.Cache.TableNamespace, cats.Clusters, false),
@@ -56,9 +55,8 @@ func (c *Core) newRegistry() *accounts.Registry {
 		IsSealed: func(ctx context.Context, name string) (bool, error) {
 			return c.migrations.IsSealed(ctx, name)
 		},
-		IsOlderTeamToken: func(subject string) bool { return c.migrations.IsOlderTeamToken(subject) },
-		PolicyFor:        c.Policies.ForAccount,
-		Metrics:          c.Metrics,
+		PolicyFor: c.Policies.ForAccount,
+		Metrics:   c.Metrics,
 	})
 }
 

@@ -127,7 +127,6 @@ func (c *Core) build() (err error) {
 	c.Registry = c.newRegistry()
 	c.DynamicAccounts = c.newDynamicAccountService()
 	c.RejectionTracker = rejected.New(c.Store, c.Config.Name, c.Log)
-	c.RejectionTracker.AwaitsHandover = c.Registry.AwaitsHandover
 	if c.Trust, err = trust.New(c.Config, c.Keyring, c.Store, c.Log, c.Metrics); err != nil {
 		return err
 	}

@@ -40,8 +40,6 @@ type Migrations interface {
 		definition *dynamic.Definition) (placement, reason string, err error)
 	// IsSealed reports whether Clouddriver's stored account lacks its kubeconfig, and so cannot load.
 	IsSealed(ctx context.Context, account string) (bool, error)
-	// IsOlderTeamToken reports whether a team created a token before tokens recorded that. It must not block.
-	IsOlderTeamToken(subject string) bool
 	// RegisterPeer adds services to the endpoint for other bridges.
 	RegisterPeer(server grpc.ServiceRegistrar)
 }
@@ -78,8 +76,6 @@ func (absent) CheckDefinition(context.Context, dynamic.ChangeRequest, *dynamic.D
 }
 
 func (absent) IsSealed(context.Context, string) (bool, error) { return false, nil }
-
-func (absent) IsOlderTeamToken(string) bool { return false }
 
 func (absent) RegisterPeer(grpc.ServiceRegistrar) {}
 

@@ -15,7 +15,7 @@ func (c *Core) buildOperations() error {
 	c.Modes = operations.NewModes(c.Store, c.Config.Operations.Mode)
 	c.Freezes = operations.NewFreezes(c.Store)
 	router, err := operations.New(operations.Config{
-		AgentWaitTimeout: c.Config.Operations.AbsentWait,
+		AgentWaitTimeout: c.Config.Operations.AgentWaitTimeout,
 		Accounts:         c.Registry,
 		History:          c.History,
 		IsDistributed:    c.Modes.IsDistributed,

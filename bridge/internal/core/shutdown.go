@@ -13,14 +13,14 @@ const clouddriverIdleTimeout = 10 * time.Second
 // all containers of a pod at the same time, but Clouddriver still needs the bridge to finish its tasks. After ctx ends,
 // the returned context therefore stays active until Clouddriver has stopped, for at most plugin.shutdownTimeout.
 func (c *Core) SidecarContext(ctx context.Context) context.Context {
-	if c.Config.Plugin.Outlive <= 0 {
+	if c.Config.Plugin.ShutdownTimeout <= 0 {
 		return ctx
 	}
 	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
 		defer stop()
-		c.Log.Info("shutdown requested; waiting for Clouddriver to finish its tasks", "within", c.Config.Plugin.Outlive)
-		waitCtx, cancel := context.WithTimeout(runCtx, c.Config.Plugin.Outlive)
+		c.Log.Info("shutdown requested; waiting for Clouddriver to finish its tasks", "within", c.Config.Plugin.ShutdownTimeout)
+		waitCtx, cancel := context.WithTimeout(runCtx, c.Config.Plugin.ShutdownTimeout)
 		defer cancel()
 		c.Plugin.WaitForIdle(waitCtx, clouddriverIdleTimeout)
 	})

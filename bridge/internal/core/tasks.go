@@ -6,7 +6,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
-	"github.com/fairlead/fairlead/bridge/internal/core/operations/scrub"
 )
 
 // Task is a background loop. It returns nil after ctx has ended, and an error stops the bridge.
@@ -63,7 +62,6 @@ func (c *Core) addCoreTasks() {
 		c.Peers.RunProbes,
 		c.Sessions.Run,
 		c.awaitReady,
-		func(ctx context.Context) error { return scrub.Run(ctx, c.Store, c.Log) },
 	)
 	if c.Config.Cache.IsPolling() {
 		c.AddTasks(UntilStopped, c.Polls.Run)

@@ -9,12 +9,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/core/dispatch"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 var errCrashed = errors.New("the bridge has crashed")
@@ -68,16 +68,13 @@ func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
 		Directory: &registry.Directory{
 			Accounts: b,
 			Specs:    b.currentSpecs,
+			Owners:   singleOwner{},
 		},
 		Members: member.PoolOptions{
 			Runner: b,
 			AgentProcessIDs: func(account string) (processes []string) {
 				b.withLock(func() { processes = strings.Fields(b.clusters[account].process) })
 				return processes
-			},
-			AgentCapabilities: func(account string) (levels []link.Capability) {
-				b.withLock(func() { levels = b.clusters[account].capabilities })
-				return levels
 			},
 		},
 		Breaker:      registry.NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
@@ -104,3 +101,12 @@ func dispatcherOf(g *Groups) *dispatch.Dispatcher {
 	return &dispatch.Dispatcher{Accounts: g.Directory.Accounts, Router: g.pool.Runner, Checker: g.Reader.Checker,
 		CheckFreeze: func(string) error { return nil }, Groups: g}
 }
+
+// singleOwner is a fleet in which one identity serves every account.
+type singleOwner struct{}
+
+func (singleOwner) Owners() ([]groupspec.Owner, bool) {
+	return []groupspec.Owner{{Identity: "token", Patterns: []string{"*"}}}, true
+}
+
+func (singleOwner) RefreshOwners(context.Context) error { return nil }

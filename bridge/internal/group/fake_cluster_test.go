@@ -18,7 +18,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // The images that do not become healthy. Any other image is healthy immediately.
@@ -54,8 +53,7 @@ type fakeCluster struct {
 	// drainedUntil is when an agent that is expected back returns.
 	drainedUntil time.Time
 	outage       outage
-	// capabilities has the level of each agent replica. omitsCreatedCount is true for an agent of 0.3.0 or earlier.
-	capabilities      []link.Capability
+	// omitsCreatedCount is true if the outcome of an apply does not say whether it created the object.
 	omitsCreatedCount bool
 	// process names the agent's process, and ledger has the IDs of the changes that it has run.
 	process string
@@ -66,7 +64,7 @@ func newFakeCluster() *fakeCluster {
 	return &fakeCluster{
 		objects: map[string]kube.Object{}, revisions: map[string][]fakeRevision{}, updated: make(chan struct{}),
 		process: "1",
-		ledger:  map[string]bool{}, capabilities: []link.Capability{link.Current}, statuses: map[string]kube.Object{},
+		ledger:  map[string]bool{}, statuses: map[string]kube.Object{},
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
@@ -41,7 +40,6 @@ const (
 // TestRolloutJournal_FakeMatchesStore compares its queries with the real queries.
 type fakeDatabase struct {
 	journal map[string]*journalRow
-	parts   map[string][]store.LegacyMemberResult
 	polls   map[string]time.Time
 	// desired is indexed by group and object.
 	desired map[[2]string]store.GroupObject
@@ -293,14 +291,6 @@ func (b *fakeBridge) RolloutsOfObjects(ctx context.Context, group string, object
 	return list[:min(limit, len(list))], err
 }
 
-func (b *fakeBridge) LegacyRollouts(ctx context.Context, names []string, limit int) ([]store.Rollout, error) {
-	list, err := b.rows(ctx, "Legacy", func(r *journalRow) bool {
-		_, name, _ := strings.Cut(r.Target, " ")
-		return r.EncryptedDetail == nil && slices.Contains(names, name)
-	})
-	return list[:min(limit, len(list))], err
-}
-
 func (b *fakeBridge) ConcurrentRollouts(ctx context.Context, objects []string,
 	window time.Duration) ([]store.Rollout, error) {
 	return b.rowsWithDetail(ctx, "Concurrent", func(r *journalRow) bool {
@@ -314,11 +304,6 @@ func (b *fakeBridge) AbandonedRollouts(ctx context.Context, silence time.Duratio
 	return b.rows(ctx, "Silent", func(r *journalRow) bool {
 		return r.State == "running" && time.Since(r.updatedAt) > silence
 	})
-}
-
-func (b *fakeBridge) LegacyMemberResults(ctx context.Context, id string) (parts []store.LegacyMemberResult, err error) {
-	err = b.query(ctx, "Parts", func() { parts = b.parts[id] })
-	return parts, err
 }
 
 func (*fakeBridge) PruneRollouts(context.Context, time.Duration, int) error { return nil }

@@ -50,8 +50,8 @@ func newFixture(accounts int) *fixture {
 			Waves: []groupspec.Wave{{Accounts: 1}, {Share: 0.1}}}},
 		clusters: map[string]*fakeCluster{}, frozen: map[string]string{},
 		fakeDatabase: fakeDatabase{
-			journal: map[string]*journalRow{}, parts: map[string][]store.LegacyMemberResult{},
-			polls: map[string]time.Time{}, desired: map[[2]string]store.GroupObject{},
+			journal: map[string]*journalRow{},
+			polls:   map[string]time.Time{}, desired: map[[2]string]store.GroupObject{},
 			previous: map[string]store.PreviousState{}, deliveries: map[string][]byte{},
 		},
 	}

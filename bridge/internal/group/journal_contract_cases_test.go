@@ -164,9 +164,6 @@ func (c contract) testLists(ctx context.Context) {
 	c.expect("")(c.ids(c.RolloutsOfObject(ctx, "", "unknown", 9)))
 	c.expect("a d")(c.sortedIDs(c.RolloutsByID(ctx, []string{"d", "unknown", "a"})))
 	c.expect("")(c.ids(c.RolloutsByID(ctx, nil)))
-	c.create(ctx, "old", "stopped", func(r *store.Rollout) { r.EncryptedDetail = nil })
-	c.expect("old")(c.ids(c.LegacyRollouts(ctx, []string{"other", "web"}, 9)))
-	c.expect("")(c.ids(c.LegacyRollouts(ctx, []string{"other", "eb"}, 9)))
 }
 
 func (c contract) testListedColumns(ctx context.Context) {

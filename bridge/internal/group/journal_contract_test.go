@@ -42,7 +42,6 @@ type contractStore interface {
 	RolloutsOfObject(ctx context.Context, group, object string, limit int) ([]store.Rollout, error)
 	RolloutsOfObjects(ctx context.Context, group string, objects []string, after store.Rollout,
 		limit int) ([]store.Rollout, error)
-	LegacyRollouts(ctx context.Context, names []string, limit int) ([]store.Rollout, error)
 	ConcurrentRollouts(ctx context.Context, objects []string, window time.Duration) ([]store.Rollout, error)
 	ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
 		limit int) ([]store.Rollout, error)

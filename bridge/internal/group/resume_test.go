@@ -14,7 +14,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/kubectl"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
-	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
@@ -118,27 +117,6 @@ func TestResume_FailsIfJournalLostRollout(t *testing.T) {
 		expectText(t, w.rollOut(t, s), "not in the journal")
 		w.expectWrites(t)
 	})
-}
-
-func TestResume_ContinuesRowOfOlderRelease(t *testing.T) {
-	for image, want := range map[string]string{"1": "", crashingImage: "shop-01: not healthy"} {
-		runWithFixture(t, image, func(t *testing.T, w *fixture) {
-			op := applyWeb(image).op()
-			w.kubectl("shop-00", applyWeb(image))
-			w.journal["old"] = &journalRow{updatedAt: time.Now(), Rollout: store.Rollout{
-				ID: "old", Group: "shops", Verb: "apply", Owner: "gone", State: "running", StartedWaveCount: 2,
-				StartedAt: time.Now().UnixMilli(), EncryptedCommand: deploy.CommandHash(op),
-				Plan: `{"waves":[["shop-00"],["shop-01"],["shop-02"]],"processes":{"shop-00":["1"],"shop-01":["1"]}}`,
-			}}
-			w.parts["old"] = []store.LegacyMemberResult{{Account: "shop-00"}}
-			_, problem := w.resumeCommand(t, op, "old")
-			expectText(t, problem, want)
-			changed := map[string]string{"1": "shop-01 shop-02", crashingImage: "shop-01"}[image]
-			if got := strings.Join(w.changed, " "); got != changed {
-				t.Errorf("changed %s, want %s", got, changed)
-			}
-		})
-	}
 }
 
 func TestRollout_SurvivesFailureOfAnyQuery(t *testing.T) {

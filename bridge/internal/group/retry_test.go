@@ -123,20 +123,24 @@ func TestRetry_RollbackIncludesEarlierAttempts(t *testing.T) {
 	}
 }
 
-// addLegacyRollout stores a rollout that stopped after its first wave, in the format of release 0.2.0.
-func (w *fixture) addLegacyRollout(verb, target string, results ...store.LegacyMemberResult) {
-	w.parts["old"], w.journal["old"] = results, &journalRow{updatedAt: time.Now(), Rollout: store.Rollout{
-		ID: "old", Group: "shops", Verb: verb, Target: target, State: "stopped", StartedWaveCount: 1,
-		StartedAt: time.Now().UnixMilli(), Plan: `{"waves":[["shop-00"],["shop-01","shop-02"]]}`,
+// addConvertedRollout stores a rollout that stopped after its first wave. Like those that the migration converts, it has
+// no recorded operations.
+func (w *fixture) addConvertedRollout(verb string) {
+	const plan = `{"waves":[["shop-00"],["shop-01","shop-02"]],"rollout":{"started":1,"outcome":"stopped","members":[
+{"name":"shop-00","wave":1,"phase":"applied","changed":true},
+{"name":"shop-01","wave":2,"phase":"pending"},{"name":"shop-02","wave":2,"phase":"pending"}]}}`
+	w.journal["old"] = &journalRow{updatedAt: time.Now(), Rollout: store.Rollout{
+		ID: "old", Group: "shops", Verb: verb, Target: "n/deployment web", TargetKey: webKey,
+		State: "stopped", StartedWaveCount: 1, StartedAt: time.Now().UnixMilli(), Plan: plan,
 	}}
 	time.Sleep(time.Minute)
 }
 
-func TestRetry_RejectsPatchAfterAttemptOfOlderRelease(t *testing.T) {
+func TestRetry_RejectsPatchAfterAttemptWithoutOperations(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.kubectl("*", applyWeb("1"))
 		w.kubectl("shop-00", appendArg())
-		w.addLegacyRollout("patch", "n/deployment web", store.LegacyMemberResult{Account: "shop-00"})
+		w.addConvertedRollout("patch")
 		expectText(t, w.rollOut(t, newStage("Patch", appendArg())), "rollout old may already have applied")
 		w.expect(t, webKey, "[a x] [a] [a]", argsField)
 	})

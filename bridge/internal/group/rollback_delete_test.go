@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // This file tests that a rollback deletes only what the rollout created. The tests act as the canary's controllers.
@@ -177,8 +176,6 @@ func TestRollBack_KeepsUnverifiedResourceUntilRetry(t *testing.T) {
 		"partial list":     func(w *fixture) { w.failLists("pod", serverError("Expired", "the token is too old")) },
 		"failed discovery": func(w *fixture) { w.failLists("replicaSet", undiscoveredKind()) },
 		"denied delete":    func(w *fixture) { w.forbidDeletes("Pod") },
-		"old replica":      func(w *fixture) { w.clusters[canaryMember].capabilities = []link.Capability{5, 4} },
-		"unknown agent":    func(w *fixture) { w.clusters[canaryMember].capabilities = nil },
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.deployWithPod(t)
@@ -186,7 +183,7 @@ func TestRollBack_KeepsUnverifiedResourceUntilRetry(t *testing.T) {
 			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 2 of 3",
 				"shop-00: kept deployment web (")
 			w.expectCanaryObjects(t, webKey, replicaSetKey, webPodKey)
-			w.intercept, w.clusters[canaryMember].capabilities = nil, []link.Capability{link.Current}
+			w.intercept = nil
 			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3 changed clusters:")
 			w.expectCanaryObjects(t)
 		})
@@ -246,20 +243,6 @@ func TestRollBack_RetriesFailedDeleteOfDependent(t *testing.T) {
 		failAndRetry(t, w)
 		w.expectCanaryObjects(t, webKey)
 		w.expect(t, webKey, "1 1 1", imageField)
-	})
-}
-
-func TestRollBack_StaysIncompleteIfOldAgentResumesDeletion(t *testing.T) {
-	withFixture(t, func(t *testing.T, w *fixture) {
-		w.deployWithPod(t)
-		w.beforeDelete("web-h", func() { w.forbidDeletes("Pod") })
-		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete")
-		w.intercept, w.clusters[canaryMember].capabilities = nil, []link.Capability{link.DeletePreconditions - 1}
-		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete", "upgrade the agent")
-		w.expectCanaryObjects(t, webPodKey)
-		w.clusters[canaryMember].capabilities = []link.Capability{link.Current}
-		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
-		w.expectCanaryObjects(t)
 	})
 }
 

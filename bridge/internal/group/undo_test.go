@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 )
 
@@ -147,9 +146,9 @@ func TestUndo_RefusesAmbiguousTarget(t *testing.T) {
 			w.expireHistory()
 			w.release(t, "3")
 		}, 0, "shop-00: the members ran different pod templates"},
-		"release 0.2.0 recorded no templates": {func(_ *testing.T, w *fixture) {
+		"a rollout has no recorded templates": {func(_ *testing.T, w *fixture) {
 			w.kubectl("shop-00", applyWeb("3"))
-			w.addLegacyRollout("apply", "n/Deployment web", store.LegacyMemberResult{Account: "shop-00"})
+			w.addConvertedRollout("apply")
 		}, 0, "shop-00: the previous revision is not the same release in all members"},
 		"a number names different releases": {func(t *testing.T, w *fixture) {
 			w.failStageIn(t, "shop-00", deployStage(applyWeb("bad")))

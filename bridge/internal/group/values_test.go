@@ -91,7 +91,7 @@ func TestValues_OldPluginCannotCopySourceCapacity(t *testing.T) {
 		manifest := strings.Replace(workload("Deployment", "web", tagPlaceholder), `"metadata":{`,
 			`"metadata":{"annotations":{"strategy.spinnaker.io/use-source-capacity":"true"},`, 1)
 		_, problem := runWithOptions(t.Context(), w.groups(), applyCommand(manifest).op(), fromOldPlugin)
-		expectText(t, problem, "upgrade the plugin; this command was not started")
+		expectText(t, problem, "rollout feature", "; this command was not started")
 		w.expectWrites(t)
 		_, problem = runWithOptions(t.Context(), w.groups(), applyWeb(tagPlaceholder).op(), fromOldPlugin)
 		expectText(t, problem, "")
@@ -265,7 +265,7 @@ func TestValues_OldPluginCannotCopyServiceSelector(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setValues("s", "l")
 		_, problem := runWithOptions(t.Context(), w.groups(), withTraffic("1").op(), fromOldPlugin)
-		expectText(t, problem, "traffic management", "upgrade the plugin; this command was not started")
+		expectText(t, problem, "traffic management", "rollout feature", "; this command was not started")
 		w.expectWrites(t)
 	})
 }

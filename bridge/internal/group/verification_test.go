@@ -303,7 +303,7 @@ func TestVerification_RejectsBadInputBeforeAnyChange(t *testing.T) {
 	}
 	runWithFixture(t, "old plugin", func(t *testing.T, w *fixture) {
 		_, problem := runWithOptions(t.Context(), w.groups(), applyCommand(job).op(), fromOldPlugin)
-		expectText(t, problem, "upgrade the plugin")
+		expectText(t, problem, "rollout feature")
 		w.expectWrites(t)
 	})
 }

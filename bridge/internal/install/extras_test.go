@@ -22,7 +22,7 @@ import (
 
 const testExtras = `env:
   - {name: HTTPS_PROXY, value: "http://proxy:3128"}
-  - {name: FAIRLEAD_PLUGIN_OUTLIVE, value: 5m}
+  - {name: FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT, value: 5m}
   - {name: QUOTED, value: 'a"b'}
   - {name: SWITCH, value: no}
 volumeMounts: [{name: agents-ca, mountPath: /etc/agents-ca}]
@@ -138,7 +138,7 @@ func TestExtras_SurviveUntilAFileOmitsThem(t *testing.T) {
 		upgrade := run(t, run(t, options).upgradeOptions())
 		upgrade.expectNoReview()
 		_, d, bridge := upgrade.deploy()
-		for name, want := range map[string]string{"HTTPS_PROXY": "http://proxy:3128", "FAIRLEAD_PLUGIN_OUTLIVE": "5m",
+		for name, want := range map[string]string{"HTTPS_PROXY": "http://proxy:3128", "FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT": "5m",
 			"QUOTED": `a"b`, "SWITCH": "no"} {
 			expectEqual(t, name, spinnaker.LiteralEnvValue(bridge, name), want)
 		}

@@ -29,7 +29,6 @@ func RemoveFromHalyard(directory string) (result *report.Report, backup string, 
 		return nil, "", err
 	}
 	result = &report.Report{Files: slices.Sorted(maps.Keys(files))}
-	halfiles.WarnAboutUncertainSettings(hal, result)
 	backup, err = replaceFiles(directory, files)
 	return result, backup, err
 }

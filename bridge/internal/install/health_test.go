@@ -3,27 +3,11 @@ package install
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/install/detect"
 	"github.com/fairlead/fairlead/bridge/internal/install/spinnaker"
 )
-
-func TestFailAfter_IsOnInAFirstInstall(t *testing.T) {
-	for _, method := range []spinnaker.Method{spinnaker.Kustomize, spinnaker.Operator, spinnaker.Halyard,
-		spinnaker.Standalone} {
-		out := run(t, detect.Options{Method: method})
-		var files strings.Builder
-		for _, file := range out.Files {
-			files.WriteString(out.read(file))
-		}
-		if !regexp.MustCompile(detect.HealthFailAfterEnvVar + `(, value)?: "?5m`).MatchString(files.String()) {
-			t.Errorf("the files of method %s do not set %s to 5m", method, detect.HealthFailAfterEnvVar)
-		}
-	}
-}
 
 func TestFailAfter_IsKeptByAnUpgrade(t *testing.T) {
 	configFile := filepath.Join(writeTree(t, t.TempDir(), map[string]string{"c": "health: {failAfter: 1m}\n"}), "c")
@@ -40,11 +24,11 @@ func TestFailAfter_IsKeptByAnUpgrade(t *testing.T) {
 	expectEqual(t, "upgrade", upgrade(on, detect.Options{}), "90s")
 	expectEqual(t, "upgrade with the setting in a file", upgrade(on, detect.Options{BridgeConfigFile: configFile}), "")
 
-	off := run(t, detect.Options{BasePath: releasedBase, UseExistingKey: true}).build()
-	expectEqual(t, "offline upgrade", variable(off), "")
-	off = append(off, secretObject(t, "spinnaker", detect.KeySecretName, map[string]string{"key": "k"})...)
-	expectEqual(t, "upgrade without the variable", upgrade(off, detect.Options{}), "")
-	expectEqual(t, "upgrade with the flag", upgrade(off, detect.Options{HealthFailAfter: "2m"}), "2m")
+	plain := run(t, detect.Options{BasePath: releasedBase}).build()
+	expectEqual(t, "first install", variable(plain), "")
+	expectEqual(t, "upgrade without the variable", upgrade(plain, detect.Options{}), "")
+	expectEqual(t, "upgrade with the flag", upgrade(plain, detect.Options{HealthFailAfter: "0s"}), "0s")
+	expectEqual(t, "upgrade to the default", upgrade(on, detect.Options{HealthFailAfter: "5m"}), "")
 }
 
 func TestFailAfter_RejectsInvalidDuration(t *testing.T) {

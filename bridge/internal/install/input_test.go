@@ -24,7 +24,7 @@ func TestInstall_OnlyDoubtsAConfigurationWithUnreadableVariables(t *testing.T) {
 
 func TestInstall_AcceptsBothNamesOfRenamedVariables(t *testing.T) {
 	out := run(t, detect.Options{BasePath: releasedBase, BridgeExtrasFile: tempFile(t, `env:
-- {name: FAIRLEAD_ACCOUNTS_MAXIMUM_OF_IDENTITY, value: "5"}
+- {name: FAIRLEAD_ACCOUNTS_MAXIMUM_PER_IDENTITY, value: "5"}
 - {name: FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT, value: 5m}`)})
 	withoutExtras := run(t, detect.Options{BasePath: releasedBase})
 	expectEqual(t, "warnings", fmt.Sprint(out.Warnings), fmt.Sprint(withoutExtras.Warnings))
@@ -32,13 +32,12 @@ func TestInstall_AcceptsBothNamesOfRenamedVariables(t *testing.T) {
 
 func TestInstall_WarnsAboutDoubtfulInput(t *testing.T) {
 	halyardWith := func(file, content string) string {
-		return writeTree(t, halyardFixture(t, "original"), map[string]string{"default/" + file: content})
+		return writeTree(t, halyardFixture(t), map[string]string{"default/" + file: content})
 	}
 	for want, options := range map[string]detect.Options{
 		"did you mean FAIRLEAD_LOG_LEVEL": {BasePath: releasedBase,
 			BridgeExtrasFile: tempFile(t, "env: [{name: FAIRLEAD_LOGS_LEVEL, value: debug}]")},
-		"pass --fail-after 5m": {BasePath: releasedBase, UseExistingKey: true},
-		"has several lines":    {BasePath: releasedBase, DatabasePasswordFile: tempFile(t, "a: b\nc: d\n")},
+		"has several lines": {BasePath: releasedBase, DatabasePasswordFile: tempFile(t, "a: b\nc: d\n")},
 		"expands the YAML aliases in profiles/spinnaker-local.yml": {
 			BasePath: halyardWith("profiles/spinnaker-local.yml", "a: &a {b: c}\nd: *a\n")},
 	} {

@@ -18,12 +18,11 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// halyardFixture returns a copy of a directory in testdata. The version "0.4.0" is "original" with that release's
-// changes for --agent-address bridges.example.com.
-func halyardFixture(t *testing.T, version string) string {
+// halyardFixture returns a copy of a Halyard directory without Fairlead.
+func halyardFixture(t *testing.T) string {
 	t.Setenv("TMPDIR", t.TempDir()) // for backups
 	home := t.TempDir()
-	must.NoError(t, os.CopyFS(home, os.DirFS("testdata/halyard-"+version)))
+	must.NoError(t, os.CopyFS(home, os.DirFS("testdata/halyard-original")))
 	return home
 }
 
@@ -56,7 +55,7 @@ func TestInstall_SetsNothingForTheWholePod(t *testing.T) {
 func TestHalyard_SetsAGroupOnlyForAnUnknownImage(t *testing.T) {
 	const settings = "default/service-settings/clouddriver.yml"
 	for content, want := range map[string]string{"{}": "map[]", "artifactId: example.com/cd": "map[fsGroup:10111]"} {
-		home := writeTree(t, halyardFixture(t, "original"), map[string]string{settings: content})
+		home := writeTree(t, halyardFixture(t), map[string]string{settings: content})
 		document := run(t, detect.Options{BasePath: home}).document("halyard/" + settings)
 		context := yamledit.Get(document, "kubernetes", "securityContext")
 		expectEqual(t, "security context", fmt.Sprint(yamledit.Flatten(context)), want)
@@ -65,19 +64,18 @@ func TestHalyard_SetsAGroupOnlyForAnUnknownImage(t *testing.T) {
 
 func TestHalyard_UpgradesAnEditedInstallForEveryLayout(t *testing.T) {
 	for _, split := range []string{"false", "yes"} {
-		home := halyardFixture(t, "0.4.0")
+		home := halyardFixture(t)
+		run(t, detect.Options{BasePath: home, AgentAddress: "bridges.example.com"}).copyToHalyard()
 		editFile(t, home+"/config", "enabled: false", "enabled: "+split)
-		editFile(t, home+"/config", "env:\n", "env:\n          HTTPS_PROXY: http://proxy\n")
-		editFile(t, home+"/config", "secretVolumeMounts:\n",
-			"secretVolumeMounts:\n        - {secretName: agents-ca, mountPath: /etc/agents-ca}\n")
+		config, err := os.ReadFile(home + "/config")
+		must.NoError(t, err)
+		editEverySidecar := strings.NewReplacer("env:\n", "env:\n          HTTPS_PROXY: http://proxy\n",
+			"secretVolumeMounts:\n", "secretVolumeMounts:\n        - {secretName: agents-ca, mountPath: /etc/agents-ca}\n")
+		must.NoError(t, os.WriteFile(home+"/config", []byte(editEverySidecar.Replace(string(config))), 0o600))
 		out := run(t, detect.Options{BasePath: home, UseExistingKey: true})
 		out.expectNoReview()
-		const service = "fairlead/service.yml"
-		expectEqual(t, "selects the new label", strings.Contains(out.read(service), spinnaker.AgentsLabel),
-			split == "yes")
+		expectContains(t, out.read("fairlead/service.yml"), spinnaker.AgentsLabel)
 		hal := out.copyToHalyard()
-		again := run(t, detect.Options{BasePath: home, UseExistingKey: true})
-		expectContains(t, again.read(service), spinnaker.AgentsLabel)
 		for _, service := range spinnaker.AllClouddriverServices() {
 			expectContains(t, toYAML(t, spinnaker.HalyardBridge(hal.DeploymentEnvironment(), service)), "http://proxy",
 				"/etc/agents-ca", "bridges.example.com:9091", "clouddriver-plugin")
@@ -91,24 +89,22 @@ func TestHalyard_UpgradesAnEditedInstallForEveryLayout(t *testing.T) {
 }
 
 func TestRemoveFromHalyard_RestoresTheOriginalFiles(t *testing.T) {
-	for _, version := range []string{"original", "0.4.0"} {
-		for _, methods := range [][]spinnaker.Method{{}, {"", ""}, {spinnaker.Standalone, ""}} {
-			home := halyardFixture(t, version)
-			for _, method := range methods {
-				run(t, detect.Options{BasePath: home, Method: method, UseExistingKey: true,
-					ImagePullSecret: "pull"}).copyToHalyard()
-			}
-			_, _, err := RemoveFromHalyard(home)
-			must.NoError(t, err)
-			expectEqual(t, fmt.Sprint(version, methods), readTree(t, home), readTree(t, "testdata/halyard-original"))
+	for _, methods := range [][]spinnaker.Method{{}, {"", ""}, {spinnaker.Standalone, ""}} {
+		home := halyardFixture(t)
+		for _, method := range methods {
+			run(t, detect.Options{BasePath: home, Method: method, UseExistingKey: true,
+				ImagePullSecret: "pull"}).copyToHalyard()
 		}
+		_, _, err := RemoveFromHalyard(home)
+		must.NoError(t, err)
+		expectEqual(t, fmt.Sprint(methods), readTree(t, home), readTree(t, "testdata/halyard-original"))
 	}
 }
 
 func TestRemoveFromHalyard_KeepsTheUsersSettings(t *testing.T) {
 	const profile, settings = "/default/profiles/spinnaker-local.yml", "/default/service-settings/clouddriver.yml"
 	const own = "kubernetes:\n  securityContext: {runAsUser: 10111}\n  imagePullSecrets: [pull]\n"
-	home := writeTree(t, halyardFixture(t, "original"), map[string]string{settings: own,
+	home := writeTree(t, halyardFixture(t), map[string]string{settings: own,
 		"default/profiles/gate-local.yml": "# disabled: true\n",
 		profile:                           "# Many accounts.\nserver.max-http-header-size: 64KB\n"})
 	for range 2 {
@@ -123,17 +119,6 @@ func TestRemoveFromHalyard_KeepsTheUsersSettings(t *testing.T) {
 		"gate-local.yml\n# disabled: true\n/")
 }
 
-func TestRemoveFromHalyard_KeepsAProviderThatTheUserConfigured(t *testing.T) {
-	const profile = "/default/profiles/clouddriver-local.yml"
-	for _, own := range []string{"accounts: []", "accounts: [{name: prod}]", "verifyAccountHealth: false"} {
-		home := halyardFixture(t, "0.4.0")
-		editFile(t, home+profile, "kubernetes:\n", "kubernetes:\n  "+own+"\n")
-		_, _, err := RemoveFromHalyard(home)
-		must.NoError(t, err)
-		expectContains(t, readTree(t, home+"/default/profiles"), own+"\n  enabled: true")
-	}
-}
-
 // fakeCommands replaces PATH with a directory of shell scripts.
 func fakeCommands(t *testing.T, scripts map[string]string) {
 	directory := t.TempDir()
@@ -144,7 +129,7 @@ func fakeCommands(t *testing.T, scripts map[string]string) {
 }
 
 func TestApply_ChangesHalyardOnlyAfterKubectlSucceeds(t *testing.T) {
-	home := halyardFixture(t, "original")
+	home := halyardFixture(t)
 	out, original := run(t, detect.Options{BasePath: home}), readTree(t, home)
 	apply := func(scripts map[string]string) string {
 		fakeCommands(t, scripts)
@@ -164,7 +149,7 @@ func TestApply_ChangesHalyardOnlyAfterKubectlSucceeds(t *testing.T) {
 }
 
 func TestApply_RejectsAnotherClusterThanHalyards(t *testing.T) {
-	home := halyardFixture(t, "original")
+	home := halyardFixture(t)
 	editFile(t, home+"/config", "  deploymentEnvironment:\n",
 		"      accounts: [{name: prod}]\n  deploymentEnvironment:\n    accountName: prod\n")
 	staging := fakeCluster{objects: halyardService(t, "spinnaker", "clouddriver", sqlProfile)}

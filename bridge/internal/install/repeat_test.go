@@ -236,12 +236,12 @@ func TestRepeat_RejectsAnInvalidRecord(t *testing.T) {
 		{"method: kustomize\n", "", "method is missing"},
 		{"  .gitignore:", "  ../outside:", "outside the directory"},
 		{"FAIRLEAD_HEALTH_FAIL_AFTER", "HTTPS_PROXY", "HTTPS_PROXY"},
-		{"FAIL_AFTER: 5m", "FAIL_AFTER: soon", "soon"},
+		{"FAIL_AFTER: 2m", "FAIL_AFTER: soon", "soon"},
 		{"encryption-key-", "other-", "secretType"},
 		{"agents:\n", "agents:\n  service: {type: loadbalancer}\n", "agents.service.type"},
 		{"- spin-clouddriver-grpc\n", "- two names\n", "agents.tlsNames"},
 	} {
-		out := run(t, detect.Options{BasePath: releasedBase})
+		out := run(t, detect.Options{BasePath: releasedBase, HealthFailAfter: "2m"})
 		editFile(t, filepath.Join(out.dir, recordFile), test.old, test.edited)
 		out.expectRejected(detect.Options{}, test.want)
 	}

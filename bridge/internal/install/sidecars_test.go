@@ -46,19 +46,6 @@ func TestApply_FailsUnlessEverySidecarHasStarted(t *testing.T) {
 	}
 }
 
-func TestUpgrade_RemovesProbesOfEarlierSidecars(t *testing.T) {
-	first := run(t, detect.Options{BasePath: releasedBase})
-	editFile(t, first.dir+"/fairlead/clouddriver.yml", "- name: fairlead-bridge\n", `- name: fairlead-bridge
-          readinessProbe: {httpGet: {path: /readyz, port: bridge-health}}
-          livenessProbe: {httpGet: {path: /livez, port: bridge-health}}
-`)
-	upgrade := run(t, first.upgradeOptions())
-	upgrade.expectNoReview()
-	if _, _, bridge := upgrade.deploy(); bridge.ReadinessProbe != nil || bridge.LivenessProbe != nil {
-		t.Error("the sidecar has a probe, which can make Clouddriver's pod unready")
-	}
-}
-
 func TestApply_WarnsIfItMayNotCheckTheSidecars(t *testing.T) {
 	out := run(t, detect.Options{BasePath: releasedBase})
 	fakeCommands(t, map[string]string{

@@ -27,5 +27,5 @@ func (b *bench) recordIdle(w *window, period time.Duration) {
 		atMost("CPU of the bridges and the database", w.hubCores(), maxHubCores, "cores"))
 	b.recordGoal(b.hasGoalFleet(),
 		atLeast("lowest session limit", w.after.lowest("fairlead_bridge_sessions_limit"), minAgentsPerBridge, ""))
-	b.recordGoal(b.summarizesMetrics, atMost("series for each agent", w.seriesPerAgent, maxSeriesPerAgent, ""))
+	b.recordGoal(true, atMost("series for each agent", w.seriesPerAgent, maxSeriesPerAgent, ""))
 }

@@ -127,11 +127,6 @@ func (i *installation) envOptions(bridges int, launcher string) testenv.Options 
 			config["kubernetes"] = map[string]any{"cacheFields": "reduced", "accounts": []any{account}}
 		},
 	}
-	if i.bench.summarizesMetrics {
-		options.ConfigureBridge = func(config map[string]any) {
-			config["metrics"].(map[string]any)["summarizeAgents"] = true
-		}
-	}
 	return options
 }
 

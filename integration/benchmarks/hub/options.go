@@ -18,7 +18,6 @@ type options struct {
 	offeredAgents, realAgents                 int
 	marginalBridges, marginalSizes            []int
 	memoryMiB, databaseMiB                    int
-	summarizesMetrics                         bool
 
 	windowPeriod, settleDelay, keepPeriod time.Duration
 
@@ -45,8 +44,6 @@ func parseOptions(arguments []string) (options, error) {
 		"duration of each idle measurement; goals need a multiple of the default")
 	flags.IntVar(&o.memoryMiB, "memory", setup.BridgeMemoryLimitMiB, "memory limit of each bridge, in MiB")
 	flags.IntVar(&o.databaseMiB, "database", 2048, "the database's buffer pool, in MiB")
-	flags.BoolVar(&o.summarizesMetrics, "summarize-metrics", true,
-		"set metrics.summarizeAgents, as a new installation does")
 	flags.StringVar(&o.programDir, "programs", os.Getenv("FAIRLEAD_TEST_PROGRAMS"),
 		"directory with another fairlead, fairlead-bridge and fairlead-agent (env FAIRLEAD_TEST_PROGRAMS)")
 	flags.StringVar(&o.profileDir, "profiles", "", "directory for CPU, heap and goroutine profiles of the bridges")

@@ -30,7 +30,6 @@ func (*fairleadProvider) configure(options *testenv.Options) {
 	options.Bridges = 2
 	options.WithoutKubectl = true
 	options.MemoryLimits = map[string]int{testenv.BridgeProgram: setup.BridgeMemoryLimitMiB << 20}
-	options.ConfigureBridge = func(config object) { config["metrics"].(object)["summarizeAgents"] = true }
 }
 
 func (p *fairleadProvider) connect(ctx context.Context, env *testenv.Env, added []cluster) error {

@@ -47,8 +47,6 @@ kubeconfigs: {}
 #  prod-us: {secretName: prod-us, key: kubeconfig}
 
 # Additional agent configuration (armory-agent.yml). These settings override the values above.
-# kubernetes.cacheFields is reduced after `helm install`, and keeps its value in `helm upgrade`. With `helm template`
-# or Argo CD, set it here; otherwise, the agent caches whole manifests.
 config: {}
 #  secrets:
 #    vault: {url: "https://vault.example.com:8200", authMethod: KUBERNETES, role: fairlead}

@@ -10,12 +10,7 @@
 // # Waiting and returning
 //
 // These two states are normal steps of a move. Each has its own Health and one finding of the level "ok", and raises no
-// alert. Programs that were written against 0.6.0 must keep working, which decides where the two words appear:
-//   - The API's state, health and problem_code keep their values, and the new detailed_state has the two states. An
-//     earlier CLI skips "refused" accounts in an uninstall, resumes "paused" ones, and would show an unknown health as
-//     disconnected. "account list --state" accepts the values of all three state and health fields.
-//   - fairlead_bridge_accounts has two more values of its label. The list of problems and the metrics of unhealthy
-//     accounts omit both states, and the API omits a freeze that does not apply. These were wrong results.
+// alert.
 //
 // # Decisions
 //
@@ -56,8 +51,8 @@
 // next session up to 2 seconds later. At any time, about one account in 600 therefore has no session.
 //
 // For 10 seconds, such an account has the health "reconnecting", although its state is "stale". It is no problem,
-// triggers no alert and gets no notice in Deck. The rule uses only time, so it works with older agents and bridges, and
-// needs no SQL. A degraded account stays degraded for those 10 seconds, so that a removal by pattern skips it too. The
+// triggers no alert and gets no notice in Deck. The rule uses only time, so it needs no SQL.
+// A degraded account stays degraded for those 10 seconds, so that a removal by pattern skips it too. The
 // price is that a lost agent also counts as reconnecting at first, unless a cause such as a revoked token is known. An
 // agent that reconnects again and again has its own check.
 package accounthealth

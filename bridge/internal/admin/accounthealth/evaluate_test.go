@@ -276,7 +276,6 @@ func everyResult(yield func(Result) bool) {
 }
 
 func TestEvaluate_KeepsInvariantsInEveryCombination(t *testing.T) {
-	releasedHealth := []string{"disconnected", "degraded", "paused", "frozen", "reconnecting", "syncing", "healthy"}
 	for r := range everyResult {
 		findings, message := r.Findings(), r.ToProto()
 		isFault := func(f Finding) bool { return f.Level == problem.Fault }
@@ -296,8 +295,6 @@ func TestEvaluate_KeepsInvariantsInEveryCombination(t *testing.T) {
 			"a finding lacks its text, its fix or code": slices.ContainsFunc(findings, isIncomplete),
 			"a client disagrees on the state":           StateOf(message) != r.State,
 			"a client disagrees on the health":          ForAccount(message) != r.Health,
-			"its API health is new":                     !slices.Contains(releasedHealth, message.GetHealth()),
-			"its API state is new":                      State(message.GetState()).IsMoving(),
 			"it is moving, but has a warning":           isMoving && slices.ContainsFunc(findings, isWarning),
 			"it is moving, but raises an alert":         isMoving && len(r.Alerts()) > 0,
 			"it is moving, but appears frozen":          isMoving && message.GetFreeze() != nil,

@@ -62,7 +62,7 @@ func (r *Result) Findings() []Finding {
 		r.syncFindings())
 }
 
-// addFailedCheck adds the result of a check. An agent also reports some of these as its problem, for older bridges.
+// addFailedCheck adds the result of a check. An agent also reports some of these as its problem.
 // The check then replaces the general finding, because it has the better fix.
 func addFailedCheck(findings []Finding, failed problem.Finding) []Finding {
 	finding := Finding{Finding: failed, FleetCheck: failed.Check, FleetText: AccountsPlaceholder + ": " + failed.Text}

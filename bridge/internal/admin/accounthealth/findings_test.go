@@ -1,40 +1,33 @@
 package accounthealth
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// oldAgentReports is like reports, for an agent that sends no reason codes.
-func oldAgentReports(text string, failures ...*linkv1.ListFailure) condition {
-	facts := &linkv1.Facts{Problem: text, ListFailures: failures}
-	legacy.CompleteFacts(facts)
-	return reports(facts)
+// reportsProblem is like reports. The problem summarizes the failures without a code, which get the problem's code.
+func reportsProblem(code reasoncode.Code, text string, failures ...*linkv1.ListFailure) condition {
+	for _, failure := range failures {
+		if i := strings.LastIndex(failure.GetReason(), "; "); i >= 0 {
+			failure.Fix = failure.GetReason()[i+len("; "):]
+		}
+		failure.Summarized = failure.GetReasonCode() == ""
+		failure.ReasonCode = cmp.Or(failure.GetReasonCode(), string(code))
+	}
+	return reports(&linkv1.Facts{Problem: text, ProblemCode: string(code), ListFailures: failures})
 }
 
 func kinds(live, pending []string) condition {
 	return func(o *Observation) {
 		o.KindsLive = live
 		o.KindsPending = pending
-	}
-}
-
-func TestFindings_IgnoreServerAddress(t *testing.T) {
-	for _, address := range []string{"127.0.0.1:14010", "127.0.0.1:14020", "127.0.0.1:14030", "tls.example.com:443"} {
-		text := fmt.Sprintf(`API server https://%[1]s is not responding: Get "https://%[1]s/api?timeout=32s": `+
-			`dial tcp %[1]s: connect: connection refused`, address)
-		findings := evaluate(connected, oldAgentReports(text)).Findings()
-		if fix := findings[0].Fix; !strings.HasPrefix(fix, "check that the API server is running") {
-			t.Errorf("%s: got the fix %q", address, fix)
-		}
 	}
 }
 
@@ -101,10 +94,10 @@ func TestToProto_NeverCallsFailingKindLive(t *testing.T) {
 
 func TestFindings_GroupListFailuresByReason(t *testing.T) {
 	const forbidden = "access is forbidden; grant the permission"
-	findings := evaluate(connected, oldAgentReports("cannot cache job: the request timed out",
-		&linkv1.ListFailure{Type: "ingress", Reason: forbidden},
+	findings := evaluate(connected, reportsProblem(reasoncode.ListFailed, "cannot cache job: the request timed out",
+		&linkv1.ListFailure{Type: "ingress", Reason: forbidden, ReasonCode: "Forbidden"},
 		&linkv1.ListFailure{Type: "job", Reason: "the request timed out (a; b); check the load"},
-		&linkv1.ListFailure{Type: "pod", Namespace: "shop", Reason: forbidden})).Findings()
+		&linkv1.ListFailure{Type: "pod", Namespace: "shop", Reason: forbidden, ReasonCode: "Forbidden"})).Findings()
 	var got []problem.Finding
 	for _, f := range findings {
 		got = append(got, problem.Finding{Level: f.Level, Text: f.Text, Fix: f.Fix})
@@ -122,7 +115,7 @@ func TestFindings_GroupListFailuresByReason(t *testing.T) {
 func TestFindings_ReportUnreachableClusterOnce(t *testing.T) {
 	const text = "API server https://example.com is not responding: connection refused"
 	findings := evaluate(connected, kinds(nil, []string{"pod"}),
-		oldAgentReports(text, &linkv1.ListFailure{Reason: text})).Findings()
+		reportsProblem(reasoncode.Unreachable, text, &linkv1.ListFailure{Reason: text})).Findings()
 	if len(findings) != 1 || findings[0].Text != text {
 		t.Errorf("got the findings %v, want only the problem", findings)
 	}
@@ -132,9 +125,9 @@ func TestFindings_ReportForbiddenNamespacesOnceWithTheirFix(t *testing.T) {
 	const cause = "access is forbidden; the namespace or its RoleBinding may have been deleted"
 	const reason, merged = cause + "; restore the namespace", "cannot cache namespaces n2, n3: " + cause
 	for name, report := range map[string]condition{
-		"some namespaces": oldAgentReports("cannot cache namespace n2: "+cause+"; cannot cache namespace n3: "+cause,
+		"some namespaces": reportsProblem(reasoncode.NamespaceForbidden, merged,
 			&linkv1.ListFailure{Namespace: "n2", Reason: reason}, &linkv1.ListFailure{Namespace: "n3", Reason: reason}),
-		"all namespaces": oldAgentReports(merged, &linkv1.ListFailure{Reason: merged}),
+		"all namespaces": reportsProblem(reasoncode.NamespaceForbidden, merged, &linkv1.ListFailure{Reason: merged}),
 	} {
 		findings := evaluate(connected, report).Findings()
 		if len(findings) != 1 || findings[0].Level != problem.Fault || findings[0].Text != merged ||

@@ -3,7 +3,6 @@ package accounthealth
 import (
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -13,7 +12,7 @@ const NoAccountsAdvice = `if you just installed an agent, wait for the agent to 
 	`("fairlead account list --watch"), or check its pod's logs. ` +
 	`Otherwise, run "fairlead agent join --account NAME --enroll-within 1h"`
 
-// Health is the health of an account. Except for Waiting and Returning, it is the value of the API's health field.
+// Health is the health of an account. It is the value of the API's health field.
 type Health string
 
 // These are the values of Health. If several apply to an account, the order of precedence is Returning, Waiting,
@@ -50,34 +49,12 @@ func (h Health) String() string { return capitalize(string(h)) }
 // NeedsAttention reports whether the account has an unintended problem. A pause or a freeze is intentional.
 func (h Health) NeedsAttention() bool { return h == Degraded || h == Disconnected }
 
-// ForAccount returns the health that the bridge reported for an account. Bridges of 0.2.0 and earlier report no health,
-// and newer bridges may report an unknown value. In both cases, ForAccount derives the health from the account's other
-// fields.
+// ForAccount returns the health that the bridge reported for an account. An unknown value is never healthy.
 func ForAccount(a *adminv1.Account) Health {
-	if state := StateOf(a); state.IsMoving() {
-		return Health(state)
-	}
 	if reported := Health(a.GetHealth()); slices.Contains(All(), reported) {
 		return reported
 	}
-	switch a.GetState() {
-	case "connected":
-		switch {
-		case a.GetProblem() != "":
-			return Degraded
-		case a.GetFreeze() != nil:
-			return Frozen
-		}
-		return Healthy
-	case "paused":
-		// ServedByArmory is only the reason for the pause, so it does not degrade the account.
-		code := legacy.ProblemCode(a.GetProblemCode(), a.GetProblem())
-		if code != "" && code != reasoncode.ServedByArmory {
-			return Degraded
-		}
-		return Paused
-	}
-	return healthWithoutAgent(State(a.GetState()))
+	return Degraded
 }
 
 // IsReconnecting reports whether a stale account is probably only between two sessions.

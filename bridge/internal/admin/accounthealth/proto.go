@@ -15,14 +15,13 @@ import (
 // ToProto returns the API message for the account, without its epoch and its findings.
 func (r *Result) ToProto() *adminv1.Account {
 	a := &adminv1.Account{
-		Name:          r.Name,
-		State:         string(r.basicState()),
-		DetailedState: string(r.State),
-		Health:        string(r.Health),
-		Problem:       r.Problem.Text,
-		ProblemCode:   string(r.Problem.Code),
-		Since:         timestampOrNil(r.Since()),
-		Freeze:        r.Freeze,
+		Name:        r.Name,
+		State:       string(r.State),
+		Health:      string(r.Health),
+		Problem:     r.Problem.Text,
+		ProblemCode: string(r.Problem.Code),
+		Since:       timestampOrNil(r.Since()),
+		Freeze:      r.Freeze,
 	}
 	switch {
 	case r.Registered != nil:
@@ -39,24 +38,11 @@ func (r *Result) ToProto() *adminv1.Account {
 		a.Agent = r.unservedAgent().Agent
 		a.Bridges = []string{r.unservedAgent().Bridge}
 	}
-	if r.State.IsMoving() {
-		r.setReleasedValues(a)
+	if r.State == StateWaiting {
+		a.Problem = r.WaitingAgent.String()
+		a.ProblemCode = string(reasoncode.WaitingForHandover)
 	}
 	return a
-}
-
-// setReleasedValues describes a waiting or returning account in the values that programs know from 0.6.0.
-func (r *Result) setReleasedValues(a *adminv1.Account) {
-	a.Health = string(Paused)
-	if r.basicState() == StateRejected {
-		a.Health = string(Degraded)
-		a.ProblemCode = string(reasoncode.DeclarationRejected)
-		a.Problem = r.unservedAgent().String()
-	}
-	if r.State == StateWaiting {
-		a.ProblemCode = string(reasoncode.DeclarationRejected)
-		a.Problem = r.WaitingAgent.String()
-	}
 }
 
 func (r *Result) setRegisteredFields(a *adminv1.Account) {

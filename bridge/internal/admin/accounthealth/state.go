@@ -4,11 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// State is the value of the detailed_state field of an account. A dynamic account that no agent has declared has its
+// State is the value of the state field of an account. A dynamic account that no agent has declared has its
 // own state in lowercase, such as "inactive". The diagram in docs/reference/accounts.md shows every state.
 type State string
 
@@ -69,7 +68,7 @@ func (o *Observation) isWaiting() bool {
 	return basic == StateRejected || basic == stateInactive
 }
 
-// basicState returns the value of the API's state field, which is never StateWaiting or StateReturning.
+// basicState returns the state without regard to a move.
 func (o *Observation) basicState() State {
 	switch {
 	case o.IsConnected() && !o.PausedAt.IsZero():
@@ -88,19 +87,8 @@ func (o *Observation) basicState() State {
 	return StateReturned // Only the account's return is left.
 }
 
-// StateOf returns the state of an account in the API. For a bridge of 0.6.0 or earlier, which does not distinguish
-// waiting agents from rejected ones, every rejected agent of a built-in account counts as waiting.
-func StateOf(a *adminv1.Account) State {
-	if detailed := a.GetDetailedState(); detailed != "" {
-		return State(detailed)
-	}
-	state := State(a.GetState())
-	isRejected := state == StateRejected && reasoncode.Code(a.GetProblemCode()) == reasoncode.DeclarationRejected
-	if isRejected && Health(a.GetHealth()) == Degraded {
-		return StateWaiting
-	}
-	return state
-}
+// StateOf returns the state of an account in the API.
+func StateOf(a *adminv1.Account) State { return State(a.GetState()) }
 
 func capitalize(word string) string {
 	if word == "" {

@@ -38,16 +38,15 @@ func TestStates_AreInTheManualsDiagram(t *testing.T) {
 	}
 }
 
-func TestToProto_KeepsReleasedValuesOfMovingAccounts(t *testing.T) {
+func TestToProto_ReportsMovesInStateAndHealth(t *testing.T) {
 	type values struct{ state, health, code string }
 	for name, test := range map[string]struct {
 		result *Result
 		want   values
 	}{
-		"waiting":        {evaluate(waiting()), values{"refused", "degraded", "DeclarationRejected"}},
-		"returning":      {evaluate(connected, paused, returning), values{"paused", "paused", ""}},
-		"released":       {evaluate(released, returning), values{"released", "paused", ""}},
-		"not polled yet": {evaluate(returning, waiting()), values{"refused", "degraded", "DeclarationRejected"}},
+		"waiting":        {evaluate(waiting()), values{"waiting", "waiting", "WaitingForHandover"}},
+		"returning":      {evaluate(connected, paused, returning), values{"returning", "returning", ""}},
+		"not polled yet": {evaluate(returning, waiting()), values{"returning", "returning", ""}},
 	} {
 		a := test.result.ToProto()
 		if got := (values{a.GetState(), a.GetHealth(), a.GetProblemCode()}); got != test.want {

@@ -1,5 +1,5 @@
 // Package agentupgrade changes the image tag of an agent's Deployment through the agent's own connection. It uses only
-// operations that released agents support.
+// ordinary operations.
 //
 // Invariants:
 //   - A Deployment is changed only if it owns a pod that is connected as an agent of the account.

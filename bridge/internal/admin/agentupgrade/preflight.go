@@ -10,7 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/backoff"
-	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -97,10 +96,6 @@ func (c *client) checkVersion(s *snapshot, to target) error {
 	reported := s.sessions[0].Version
 	if v, err := utilversion.ParseSemantic(reported); err == nil && isTooOld(to.version, v) {
 		return errorf(reasoncode.Unsupported, "cannot downgrade from %s to %s; roll back one release at a time", v, to.version)
-	}
-	if !cachefields.IsSupportedBy(to.build) && c.upgrader.SetsCacheFields(c.account) {
-		return errorf(reasoncode.Unsupported, "version %s caches whole manifests; to accept that, remove "+
-			"kubernetes.cacheFields from the agent configuration, and retry", to.version)
 	}
 	if image := s.container.Image; image == to.imageFor(image) {
 		return errorf(reasoncode.Mismatch, "image %s reports version %s; push the correct image, and restart the agent", image, reported)

@@ -51,8 +51,6 @@ type Upgrader struct {
 	CheckFreeze               func(account string) error
 	Store                     Store
 	Log                       *slog.Logger
-	// SetsCacheFields reports whether the agent of an account has the setting kubernetes.cacheFields.
-	SetsCacheFields func(account string) bool
 
 	// running has the IDs of this process's upgrades as keys.
 	running sync.Map

@@ -194,17 +194,3 @@ func TestPlan_RejectsBadInput(t *testing.T) {
 		}
 	}
 }
-
-func TestPlan_SkipsDowngradeThatWouldRejectCacheFields(t *testing.T) {
-	for isSet, want := range map[bool]string{false: "pending", true: "skipped/Unsupported"} {
-		f, u := newFakeCluster()
-		u.BridgeVersion, f.agents[0].Version = "0.5.1", "0.5.1"
-		f.deployment.Spec.Template = podTemplate("registry.test/fairlead-agent:0.5.1")
-		u.SetsCacheFields = func(string) bool { return isSet }
-		plan, err := u.Plan(t.Context(), &adminv1.PlanAgentUpgradeRequest{Version: "0.4.0"})
-		must.NoError(t, err)
-		if got := plan.GetAgents(); len(got) != 1 || describe(got[0]) != want {
-			t.Errorf("got %v, want %s", got, want)
-		}
-	}
-}

@@ -14,7 +14,7 @@ func TestPages_PassAccessibilityChecks(t *testing.T) {
 	t.Parallel()
 	requireBrowser(t)
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", map[string]string{"prod": "Unauthorized"}, "prod")
+	f.connectAgent("agent", "v1.1.0", map[string]string{"prod": "Unauthorized"}, "prod")
 	f.addDisconnectedAccount("edge-harbour", time.Hour)
 	f.db.SeedCache(t, "edge-harbour", storefrontManifests(5, 3)...)
 	f.addOperations()

@@ -109,7 +109,7 @@ func (c *Console) handleAccount(req *pageRequest) error {
 			return err
 		},
 		"changes": func(ctx context.Context) error {
-			r, err := c.listAudit(ctx, &adminv1.ListAuditRequest{Target: name, Limit: 10})
+			r, err := c.api.ListAudit(ctx, &adminv1.ListAuditRequest{Target: name, Limit: 10})
 			if err == nil {
 				p.AuditEntries = r.GetEntries()
 			}

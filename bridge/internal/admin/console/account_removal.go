@@ -28,7 +28,7 @@ func describeBuiltInReturn(index int) string {
 	case confirmedBuiltInReturn:
 		return " Clouddriver confirmed that it uses the built-in account."
 	case unconfirmedBuiltInReturn:
-		return " The switch to the built-in account is unconfirmed, because Clouddriver's plugin is too old."
+		return " The switch to the built-in account is unconfirmed. Check the account in Spinnaker."
 	}
 	return ""
 }

@@ -208,8 +208,6 @@ func matchesState(a *adminv1.Account, state string) bool {
 	case state == "unwell":
 		health := accounthealth.Health(displayedHealth(a))
 		return health != accounthealth.Healthy && !isRoutine(health)
-	case state == "waiting_for_adopt": // Links of 0.6.0 have this value.
-		return matchesState(a, string(accounthealth.Waiting))
 	case slices.Contains(healthFilters(), state):
 		if !hasUnhealthyApplications(a) {
 			return ownHealth(a) == state

@@ -88,7 +88,7 @@ func TestAccountsPage_SortsAndFilters5000Accounts(t *testing.T) {
 func TestActions_FollowRolePermissions(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", nil, "team-a-1", "prod")
+	f.connectAgent("agent", "v1.1.0", nil, "team-a-1", "prod")
 	for user, c := range map[string]struct {
 		token           string
 		allowed, denied []string
@@ -192,7 +192,7 @@ func TestActions_ReleaseResumeAndRemove(t *testing.T) {
 	t.Parallel()
 	requireBrowser(t)
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", map[string]string{"prod": "Unauthorized"}, "prod")
+	f.connectAgent("agent", "v1.1.0", map[string]string{"prod": "Unauthorized"}, "prod")
 	f.addDisconnectedAccount("edge-harbour", time.Hour)
 	f.addOperations()
 	b := f.startBrowser(f.adminToken())
@@ -281,7 +281,7 @@ func TestOperationsPage_FiltersByExecutionApplicationAndGroup(t *testing.T) {
 func TestAccountPage_EscapesFreezeReason(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", nil, "prod")
+	f.connectAgent("agent", "v1.1.0", nil, "prod")
 	if code, body := f.Post("/fairlead.admin.v1.AdminService/FreezeAccounts", `{"patterns":["prod"],"until":"`+
 		time.Now().Add(time.Hour).Format(time.RFC3339)+`","reason":"<script>alert(1)</script>"}`); code != http.StatusOK {
 		t.Fatal(code, body)

@@ -172,11 +172,6 @@ func resyncAccount(ctx context.Context, api adminclient.Client, account string) 
 			mismatchCount++
 		}
 	}
-	if !r.GetListed() {
-		return 0, connect.NewError(connect.CodeFailedPrecondition, errors.New(
-			"the cache matches the agent's records, but the agent is too old to list resources from the cluster; "+
-				"upgrade or restart the agent"))
-	}
 	return mismatchCount, nil
 }
 
@@ -205,12 +200,17 @@ func dynamicAccountAction(change string) func(context.Context, adminclient.Clien
 
 // availableActions returns the actions that apply to an account and that the user is allowed to run.
 func (c *Console) availableActions(user identity.Identity, p *accountPage) (list []accountAction) {
-	if accounthealth.StateOf(p.Account) == accounthealth.StateReturning {
+	state := accounthealth.StateOf(p.Account)
+	if state == accounthealth.StateReturning {
 		return nil // Resume would cancel the return, and the other actions need the agent.
+	}
+	isOnlyDeclared := state == accounthealth.StateRejected || state == accounthealth.StateWaiting
+	if isOnlyDeclared && p.DynamicAccount == nil {
+		return nil
 	}
 	for _, act := range c.actions {
 		switch {
-		case !user.CanManage(p.GetName()), p.GetState() == "refused",
+		case !user.CanManage(p.GetName()),
 			len(act.allowedStates) > 0 && !slices.Contains(act.allowedStates, p.GetState()),
 			act.dynamicOnly && p.DynamicAccount == nil,
 			act.Verb == "remove" && p.DynamicAccount != nil, // A dynamic account needs "delete" instead.

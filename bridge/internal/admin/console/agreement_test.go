@@ -59,7 +59,7 @@ func accountStates() []accountState {
 			health: "disconnected", label: "Disconnected", level: "warning", code: "Disconnected", alert: "agent_away"},
 		{account: "rejected", health: "disconnected", label: "Disconnected", level: "warning",
 			code: "DeclarationRejected", alert: "refused"},
-		{account: "waiting", health: "degraded", label: "Waiting", level: "ok", code: "WaitingForHandover",
+		{account: "waiting", health: "waiting", label: "Waiting", level: "ok", code: "WaitingForHandover",
 			isNote: true},
 	}
 }
@@ -72,7 +72,7 @@ func (f *fixture) enterStates() {
 		names = append(names, s.account)
 	}
 	f.ReportAsFakePlugin([]string{`{"name":"waiting","provider":"kubernetes"}`})
-	agent := f.connectAgent("agent", "v0.1.0", nil, names...)
+	agent := f.connectAgent("agent", "v1.1.0", nil, names...)
 	for _, s := range served {
 		s.facts.Account = s.account
 		agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: s.facts}})

@@ -13,7 +13,7 @@ func TestPages_ShowFailingApplicationsInEveryAccountState(t *testing.T) {
 	t.Parallel()
 	requireBrowser(t)
 	f := newShopsFixture(t)
-	agent := f.connectAgent("other", "v0.1.0", map[string]string{"degraded": "Unauthorized"}, "degraded", "frozen",
+	agent := f.connectAgent("other", "v1.1.0", map[string]string{"degraded": "Unauthorized"}, "degraded", "frozen",
 		"partial", "paused")
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "partial",
 		ListFailures: []*linkv1.ListFailure{{Type: "ingress", Reason: "forbidden"}}}}})

@@ -53,7 +53,7 @@ func TestInventoryPages(t *testing.T) {
 	t.Parallel()
 	requireBrowser(t)
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", nil, "prod-eu", "prod-us", "canary")
+	f.connectAgent("agent", "v1.1.0", nil, "prod-eu", "prod-us", "canary")
 	f.addDisconnectedAccount("edge-harbour", time.Hour)
 	canary := storefront("2.5.0", 4)
 	canary.Crashing, canary.Pending = 1, 1
@@ -77,8 +77,8 @@ func TestInventoryPages(t *testing.T) {
 
 	step("the list shows health", func(*testing.T) {
 		b.open("/console/applications")
-		b.awaitText("main", "2 applications, 1 unhealthy", "1 degraded, 1 stale, 3 healthy", "billing Healthy")
-		b.awaitText("tbody tr", "storefront Degraded canary:", "CrashLoopBackOff")
+		b.awaitText("main", "2 applications, 1 unhealthy", "1 failed, 1 stale, 3 healthy", "billing Healthy")
+		b.awaitText("tbody tr", "storefront Failed canary:", "CrashLoopBackOff")
 		b.saveScreenshots("applications")
 		b.open("/console/applications?account=prod-eu")
 		b.awaitText("main", "1 application in prod-eu", "storefront Healthy")
@@ -88,7 +88,7 @@ func TestInventoryPages(t *testing.T) {
 	step("an application shows outliers first", func(t *testing.T) {
 		b.open("/console/applications/storefront")
 		b.awaitText("#summary", "2.4.1 in 3 clusters, 2.4.1 → 2.5.0 in 1, 1.9.0 in 1")
-		const want = "degraded 2.4.1 → 2.5.0,stale 2.4.1,healthy 1.9.0,healthy 2.4.1"
+		const want = "failed 2.4.1 → 2.5.0,stale 2.4.1,healthy 1.9.0,healthy 2.4.1"
 		if got := evaluate[string](b, `[...document.querySelectorAll(".version")].map((v) => v.dataset.key).join()`); got != want {
 			t.Errorf("got the groups %q, want %q", got, want)
 		}
@@ -109,7 +109,7 @@ func TestInventoryPages(t *testing.T) {
 		b.open("/console/applications/storefront?account=canary")
 		clickLive(b, chromedp.CSS(".pod-cells .bad"))
 		b.do(chromedp.WaitVisible(chromedp.ID("containers")))
-		b.awaitText("main", canary.PodName(2), "Degraded Pod in canary", "Waiting (CrashLoopBackOff)",
+		b.awaitText("main", canary.PodName(2), "Failed Pod in canary", "Waiting (CrashLoopBackOff)",
 			"Previous run: Exited with code 137 (OOMKilled) 7", "node-7")
 		b.saveScreenshots("pod")
 		clickLive(b, chromedp.CSS(`.facts a[href*="/replicaSet/"]`))

@@ -10,8 +10,8 @@ import (
 )
 
 func TestAccountAttention_OmitsWaitingAccount(t *testing.T) {
-	a := &adminv1.Account{Name: "prod", State: "refused", Health: "degraded", Problem: "the name is in use",
-		ProblemCode: string(reasoncode.DeclarationRejected), Findings: []*adminv1.Finding{{Level: "warning"}}}
+	a := &adminv1.Account{Name: "prod", State: "waiting", Health: "waiting", Problem: "the name is in use",
+		ProblemCode: string(reasoncode.WaitingForHandover), Findings: []*adminv1.Finding{{Level: "warning"}}}
 
 	if got, want := accountStatuses(a), []statusPill{{"Waiting", "none"}}; !slices.Equal(got, want) {
 		t.Errorf("got the statuses %v, want %v", got, want)

@@ -61,7 +61,7 @@ func crashingWorkload(name string) []string {
 func newShopsFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := newFixture(t)
-	f.connectAgent("fairlead-agent", "v0.1.0", nil, "prod-01", "prod-02", "prod-03", "prod-04", "prod-05")
+	f.connectAgent("fairlead-agent", "v1.1.0", nil, "prod-01", "prod-02", "prod-03", "prod-04", "prod-05")
 	f.mustCall("SetGroup", `{"definition":"{\"name\":\"shops\",\"accounts\":[\"prod-*\"]}"}`)
 	return f
 }

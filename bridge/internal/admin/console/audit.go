@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -10,7 +9,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -80,26 +78,13 @@ func (auditPage) IsDenied(e *adminv1.AuditEntry) bool {
 	return e.GetOutcomeCode() == string(reasoncode.PermissionDenied)
 }
 
-// listAudit calls ListAudit, and completes the entries of older bridges, which the API returns as they were recorded.
-func (c *Console) listAudit(ctx context.Context,
-	request *adminv1.ListAuditRequest) (*adminv1.ListAuditResponse, error) {
-	r, err := c.api.ListAudit(ctx, request)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range r.GetEntries() {
-		legacy.CompleteAuditEntry(e)
-	}
-	return r, nil
-}
-
 func (c *Console) handleAudit(req *pageRequest) error {
 	p := auditPage{table: req.newTable()}
 	request, err := p.buildRequest()
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	r, err := c.listAudit(req.Context(), request)
+	r, err := c.api.ListAudit(req.Context(), request)
 	if err != nil {
 		return err
 	}

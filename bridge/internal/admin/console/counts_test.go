@@ -27,7 +27,7 @@ func newTroubledFixture(t *testing.T) *fixture {
 		name := fmt.Sprint("expired-", i)
 		accounts, problems[name] = append(accounts, name), "Unauthorized: https://"+name+".example.com"
 	}
-	agent := f.connectAgent("fairlead-agent-"+longAccountName, "v0.0.9", problems, accounts...)
+	agent := f.connectAgent("fairlead-agent-"+longAccountName, "v1.0.9", problems, accounts...)
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "partly-cached",
 		ListFailures: []*linkv1.ListFailure{{Type: "ingress", Reason: "forbidden; grant the permission"}}}}})
 	f.mustCall("PauseAccount", `{"name":"paused"}`)

@@ -25,6 +25,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/chromium"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -67,6 +68,7 @@ func (f *fixture) connectAgent(name, version string, problems map[string]string,
 			ServerVersion: "v1.34.2",
 			Namespaces:    []string{"default", "shop"},
 			Problem:       problems[account],
+			ProblemCode:   string(codeOfProblem(problems[account])),
 		}}})
 	}
 	go a.HandleFrames(func(*linkv1.SessionDown) *linkv1.SessionUp { return nil })
@@ -282,4 +284,15 @@ func (b *browser) setColorScheme(scheme string) {
 			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
 		return err
 	}))
+}
+
+// codeOfProblem returns the reason code that an agent would send with one of the tests' messages.
+func codeOfProblem(message string) reasoncode.Code {
+	switch {
+	case strings.Contains(message, "Unauthorized"):
+		return reasoncode.Unauthorized
+	case strings.Contains(message, "forbidden"):
+		return reasoncode.Forbidden
+	}
+	return ""
 }

@@ -164,7 +164,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		"applications": c.loadUnhealthyApplications(&applications, ""),
 		"rollouts": loadInto(&rollouts, c.api.ListRollouts,
 			&adminv1.ListRolloutsRequest{AllGroups: true, Limit: maxRecentRollouts}),
-		"audit": loadInto(&audit, c.listAudit,
+		"audit": loadInto(&audit, c.api.ListAudit,
 			&adminv1.ListAuditRequest{Limit: maxChangeCandidates, SinceSeconds: period}),
 		"operations": loadInto(&operations, c.api.ListOperations,
 			&adminv1.ListOperationsRequest{Mutations: true, Limit: maxChangeCandidates, SinceSeconds: period}),

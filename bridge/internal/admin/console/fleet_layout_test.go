@@ -6,7 +6,7 @@ func TestFleetPage_LongVersionDoesNotWrapOtherCells(t *testing.T) {
 	t.Parallel()
 	requireBrowser(t)
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.5.0-dev.20270101212733-g183abd1e3614", nil, "prod")
+	f.connectAgent("agent", "v1.5.0-dev.20270101212733-g183abd1e3614", nil, "prod")
 	b := f.startBrowser(f.adminToken())
 	b.awaitText("#agents", "g183abd1e3614")
 	b.awaitText("#bridges", "started")
@@ -15,7 +15,7 @@ func TestFleetPage_LongVersionDoesNotWrapOtherCells(t *testing.T) {
 	wrapped := evaluate[[]string](b, `(() => {
 		const name = document.querySelector("#bridges tbody th").firstChild;
 		name.data = "bridge-0";
-		document.querySelector("#bridges small").textContent = "v0.5.0-dev.20270101212733-g183abd1e3614";
+		document.querySelector("#bridges small").textContent = "v1.5.0-dev.20270101212733-g183abd1e3614";
 		return [name, document.querySelector("#agents .num a").firstChild].filter((text) => {
 			const range = document.createRange();
 			range.selectNodeContents(text);

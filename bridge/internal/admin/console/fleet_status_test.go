@@ -42,7 +42,7 @@ func TestAccounts_AreNotGreenWithUnhealthyApplication(t *testing.T) {
 func TestFleetPage_IsNotGreenWhileCacheLags(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	agent, r := f.connectAgent("agent", "v0.1.0", nil, "prod"), f.logIn(f.adminToken())
+	agent, r := f.connectAgent("agent", "v1.1.0", nil, "prod"), f.logIn(f.adminToken())
 	changeCount := 0
 	f.WaitFor("the page shows a cache lag", func() bool {
 		changeCount += 100

@@ -29,13 +29,13 @@ func newFleetFixture(t *testing.T) *fixture {
 		for n := range 40 {
 			accounts = append(accounts, fmt.Sprintf("prod-%s-%02d", region, n+1))
 		}
-		version, problems := "v0.1.0", map[string]string{}
+		version, problems := "v1.1.0", map[string]string{}
 		switch i {
 		case 0:
 			problems["prod-eu-west-07"] = `Unauthorized: the API server refuses the credentials of the account`
 		case 1:
 			problems["prod-eu-north-21"] = `pods is forbidden: User "system:serviceaccount:fairlead:fairlead-agent" cannot list resource "pods"`
-			version = "v0.0.9"
+			version = "v1.0.9"
 		}
 		agents = append(agents, f.connectAgent("fairlead-agent-"+region, version, problems, accounts...))
 	}
@@ -172,7 +172,7 @@ func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
 	f.WaitForReady()
 	f.ConnectFakePlugin()
-	f.connectAgent("agent", "v0.1.0", nil, "prod")
+	f.connectAgent("agent", "v1.1.0", nil, "prod")
 	r := f.logIn(f.adminToken())
 	d.Exec(t, "RENAME TABLE fairlead_audit TO elsewhere")
 	f.WaitFor("the page reports the unhealthy bridge and the failed section", func() bool {
@@ -185,7 +185,7 @@ func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
 func TestFleet_ListsOnlyChangesWithTheirLabels(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", nil, "prod")
+	f.connectAgent("agent", "v1.1.0", nil, "prod")
 	f.addGroup()
 	for _, call := range [][2]string{
 		{"PauseAccount", `{"name":"prod"}`}, {"PauseAccount", `{"name":"mistyped"}`}, {"ReplaceAuthority", `{}`},

@@ -94,10 +94,6 @@ func (p *groupFormPage) Action() string {
 }
 
 func (c *Console) handleCreateGroupForm(req *pageRequest) error {
-	if name := req.URL.Query().Get("name"); name != "" { // This was the address of the edit form in earlier releases.
-		http.Redirect(req.w, req.Request, pagePath("groups", name, "edit"), http.StatusSeeOther)
-		return nil
-	}
 	if !canEditGroups(req) {
 		return permissionError(req, admin.GroupPermissionMessage)
 	}

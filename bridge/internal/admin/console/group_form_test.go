@@ -34,7 +34,7 @@ func TestGroupForm(t *testing.T) {
 		MaxConcurrent: 7}}
 	f := &fixture{t: t, db: db, Bridge: bridgetest.Run(t, cfg)}
 	f.WaitForReady()
-	f.connectAgent("agent", "v0.1.0", nil, "shop-eu-1", "shop-eu-2", "shop-eu-3", "shop-us-1", "bank")
+	f.connectAgent("agent", "v1.1.0", nil, "shop-eu-1", "shop-eu-2", "shop-eu-3", "shop-us-1", "bank")
 	b := f.startBrowser(f.createToken("operator", ""))
 	for _, step := range []func(*fixture, *browser){
 		createGroupAfterPreview, editGroupWithConflict, editGroupWithEverySetting, rejectInvalidGroups, checkGroupRoles,
@@ -72,7 +72,7 @@ func createGroupAfterPreview(f *fixture, b *browser) {
 }
 
 func editGroupWithConflict(f *fixture, b *browser) {
-	b.open("/console/set-group?name=eu-shops")
+	b.open("/console/groups/eu-shops/edit")
 	b.expectVisible(".preview", "Current members: 3 accounts", "!Save")
 	b.fillIn("accounts", "shop-*", "except", "shop-eu-2")
 	b.clickAndLoad("#show-preview")

@@ -1,10 +1,14 @@
 package console_test
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // addGroup creates a group of all accounts, with a rollout that failed on one member.
@@ -14,17 +18,22 @@ func (f *fixture) addGroup() {
 		`{"definition":"{\"name\":\"everywhere\",\"accounts\":[\"*\"]}"}`); code != http.StatusOK {
 		f.t.Fatal(code, body)
 	}
-	f.db.Exec(f.t, `INSERT INTO fairlead_group_change (id, grp, verb, target, user, execution, bridge, owner, state,
- waves, plan, command, version, began, seen, redacted_by) VALUES ('1', 'everywhere', 'apply',
- 'shop/ConfigMap settings', 'ada', '', 'b', 'o', 'partial', 1, '{"waves":[["prod","broken"]]}', '', 1,
- UNIX_TIMESTAMP() * 1000, UNIX_TIMESTAMP() * 1000, 'o')`)
-	f.db.Exec(f.t, `INSERT INTO fairlead_group_part VALUES ('1', 'prod', ''), ('1', 'broken', ?)`, maliciousHTML)
+	plan, err := json.Marshal(map[string]any{"waves": [][]string{{"prod", "broken"}}, "rollout": rollout.State{
+		Outcome: rollout.Partial, StartedWaveCount: 1, Members: []rollout.Member{
+			{Name: "prod", Wave: 1, Phase: rollout.Applied, Changed: true},
+			{Name: "broken", Wave: 1, Phase: rollout.Failed, Changed: true, Problem: rollout.Problem{Reason: maliciousHTML}},
+		}}})
+	must.NoError(f.t, err)
+	f.db.Exec(f.t, `INSERT INTO fairlead_group_change (id, grp, verb, target, target_key, user, execution, bridge, owner,
+ state, waves, plan, command, version, began, seen, redacted_by) VALUES ('1', 'everywhere', 'apply',
+ 'shop/ConfigMap settings', 'configmap/shop/settings', 'ada', '', 'b', 'o', 'partial', 1, ?, '', 1,
+ UNIX_TIMESTAMP() * 1000, UNIX_TIMESTAMP() * 1000, 'o')`, string(plan))
 }
 
 func TestGroupPage_ShowsLastRollout(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", nil, "prod", "broken", "late")
+	f.connectAgent("agent", "v1.1.0", nil, "prod", "broken", "late")
 	f.WaitFor("the accounts are known", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Contains(body, "late") && strings.Contains(body, "prod") && strings.Contains(body, "broken")

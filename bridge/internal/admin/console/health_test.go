@@ -14,7 +14,7 @@ import (
 func newMixedHealthFixture(t *testing.T) (*fixture, *httpClient) {
 	t.Helper()
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", map[string]string{"b": "Unauthorized", "c": "Unauthorized"}, "b", "c", "d", "e",
+	f.connectAgent("agent", "v1.1.0", map[string]string{"b": "Unauthorized", "c": "Unauthorized"}, "b", "c", "d", "e",
 		"f")
 	f.addDisconnectedAccount("a", time.Hour)
 	for method, body := range map[string]string{

@@ -10,7 +10,7 @@ import (
 func TestAccountPage_ShowsListFailureAsText(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	agent := f.connectAgent("agent", "v0.1.0", nil, "prod")
+	agent := f.connectAgent("agent", "v1.1.0", nil, "prod")
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
 		ListFailures: []*linkv1.ListFailure{{Type: "ingress", Reason: "<script>denied; grant the permission"}}}}})
 	r := f.logIn(f.adminToken())
@@ -28,7 +28,7 @@ func TestAccountPage_ShowsListFailureAsText(t *testing.T) {
 func TestAccountPage_CountsOnlyCachedNamespaces(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	agent := f.connectAgent("agent", "v0.1.0", nil, "prod")
+	agent := f.connectAgent("agent", "v1.1.0", nil, "prod")
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
 		Namespaces:   []string{"n1", "n2", "n3"},
 		ListFailures: []*linkv1.ListFailure{{Namespace: "n2", Reason: "denied; restore the RoleBinding"}}}}})

@@ -9,7 +9,7 @@ import (
 func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", nil, "prod", "late")
+	f.connectAgent("agent", "v1.1.0", nil, "prod", "late")
 	f.WaitFor("the accounts are known", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Contains(body, "late") && strings.Contains(body, "prod")

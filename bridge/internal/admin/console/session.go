@@ -23,8 +23,8 @@ const (
 	sessionTTL = 12 * time.Hour
 	// sessionEncryptionLabel is the name that is passed to Encrypt and Decrypt for session cookies.
 	sessionEncryptionLabel = "console session"
-	// teamSessionEncryptionLabel is the name for the sessions of team roles. Bridges of 0.3.0 and earlier would show
-	// all accounts to such a session, so they must not be able to decrypt it.
+	// teamSessionEncryptionLabel is the name for the sessions of team roles. It keeps such a session from being read as
+	// one of a role that sees all accounts.
 	teamSessionEncryptionLabel = "console team session"
 	// maxCookieBytes is the largest cookie value that browsers accept, allowing for the cookie's name.
 	maxCookieBytes = 3900

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
-	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -27,9 +26,7 @@ type AccountsStatus struct {
 	Error string
 	// Declarations holds the stored declarations of the accounts in List.
 	Declarations []*linkv1.Account
-	// ByCacheFields lists the connected accounts by their agent's setting.
-	ByCacheFields map[cachefields.Mode][]string
-	Permissions   map[string]permission.Set
+	Permissions  map[string]permission.Set
 	// Progress is nil if the accounts cannot be listed.
 	Progress *accounthealth.Progress
 	// UsesFiat is nil if no plugin has reported whether Clouddriver uses Fiat.

@@ -74,10 +74,8 @@ func cacheModeChecks() []check {
 		}, checkCacheMode}}
 }
 
-// checkCacheMode compares the bridge's mode with the plugin's report. A plugin that reports no cache runs only with the
-// SQL cache, and cannot poll.
+// checkCacheMode compares the bridge's mode with the plugin's report.
 func checkCacheMode(_ context.Context, env *checkInput) []Finding {
-	const upgradeFix = "install the plugin version that matches the bridge, and restart Clouddriver"
 	switch cache := env.reportedCache(); {
 	case !env.isPolling() && cache != "" && cache != "sql":
 		return errorFinding(reasoncode.Mismatch,
@@ -85,12 +83,9 @@ func checkCacheMode(_ context.Context, env *checkInput) []Finding {
 				"of agent accounts are not updated", cache), selectPollingFix+", or in Clouddriver, "+enableSQLFix)
 	case !env.isPolling() || cache != "":
 		return nil
-	case env.Plugin.SelfCheck == nil:
-		return noteFinding(reasoncode.Unknown,
-			"the plugin has not reported Clouddriver's cache, because Clouddriver is starting, or the plugin is "+
-				"too old for polling mode", "if this finding persists, "+upgradeFix)
 	}
-	return errorFinding(reasoncode.Unsupported, "the plugin is too old for polling mode", upgradeFix)
+	return noteFinding(reasoncode.Unknown, "the plugin has not reported Clouddriver's cache",
+		"wait until Clouddriver has started")
 }
 
 // checkClouddriverCache checks that Clouddriver's profiles select the SQL cache, in the bridge's database.

@@ -23,8 +23,8 @@ const CheckTableNamespace = "database-namespace"
 
 const tableNamespaceFix = "set cache.tableNamespace to the value of Clouddriver's sql.table-namespace"
 
-// cacheProbeChecks returns the check that each Clouddriver reads what the bridge writes, and the released name of one
-// of its causes.
+// cacheProbeChecks returns the check that each Clouddriver reads what the bridge writes, and the check of one of
+// its causes.
 func cacheProbeChecks() []check {
 	return []check{
 		{"database-shared", "each Clouddriver reads its cache and, in SQL mode, the bridge's latest write",
@@ -193,7 +193,7 @@ func (p *PluginStatus) hasFailedReads() bool {
 	return false
 }
 
-// nameClouddrivers returns the subject of a sentence. Older plugins have an empty name.
+// nameClouddrivers returns the subject of a sentence. A Clouddriver without a host name has an empty name.
 func nameClouddrivers(names ...string) string {
 	if slices.Contains(names, "") {
 		return "Clouddriver"

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// checkClusterMoves reports the unapproved moves of accounts to another cluster, and the unused approvals.
+// checkClusterMoves reports the stored moves to another cluster that nobody has confirmed, and the unused approvals.
 func checkClusterMoves(_ context.Context, env *checkInput) (findings []Finding) {
 	var moved, approved []string
 	for _, d := range env.Accounts.Declarations {
@@ -27,8 +27,7 @@ func checkClusterMoves(_ context.Context, env *checkInput) (findings []Finding) 
 			Accounts: problem.NewAccountList(d.GetName()),
 			Text: fmt.Sprintf("account %s moved to another cluster without approval, from %s to %s", d.GetName(),
 				clusterid.Format(d.GetMovedFrom()), clusterid.Format(d.GetCluster())),
-			Fix: fmt.Sprintf(`restore the account's credentials, or confirm the move with "%s" `+
-				"(accounts.requireMoveApproval rejects such moves)",
+			Fix: fmt.Sprintf(`restore the account's credentials, or confirm the move with "%s"`,
 				clusterid.ApprovalCommand(d.GetName(), d.GetCluster()))})
 	}
 

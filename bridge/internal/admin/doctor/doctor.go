@@ -251,7 +251,7 @@ func continuousChecks() []check {
 
 // onDemandChecks returns the checks that do I/O, need Clouddriver's profiles or only give advice.
 func onDemandChecks() []check {
-	return slices.Concat(replacementChecks(), spinnakerChecks(), cacheFieldChecks(), endpointChecks())
+	return slices.Concat(replacementChecks(), spinnakerChecks(), endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

@@ -69,7 +69,6 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 			fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", env.AgentEndpoint.Address, err),
 			"use the port of agents.address (9091), not the admin or metrics port, and use TLS passthrough in any proxy unless agents.proxied and clouddriver.tls.proxied are set")
 	}
-	// Older bridges report several pins during a CA rotation.
 	if pin := env.AgentEndpoint.CAPin; proof.Pinned(chain[len(chain)-1:], pin) == "" {
 		return errorFinding(reasoncode.Mismatch,
 			fmt.Sprintf("the server at %s presented a certificate that is not signed by this bridge's CA (%s)",

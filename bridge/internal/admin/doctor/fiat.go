@@ -61,12 +61,9 @@ func checkFiat(ctx context.Context, env *checkInput) []Finding {
 	switch isTLS := strings.HasPrefix(env.Config.Fiat.URL, "https:"); {
 	case hasPluginResult:
 		fix = "check that Fiat is running, and that Clouddriver can reach it at services.fiat.baseUrl"
-	case isTLS && (plugin == nil || plugin.GetProcess() != ""):
+	case isTLS:
 		return []Finding{{Level: Skipped, Text: "no plugin has reported to this bridge whether it can reach Fiat, " +
 			"and only Clouddriver has the certificates for mutual TLS: " + err.Error()}}
-	case isTLS:
-		fix = "if Fiat uses mutual TLS or a private CA, upgrade the plugin, which then calls Fiat with Clouddriver's " +
-			"certificates, and otherwise " + fix
 	}
 	return warningFinding(reasoncode.Unreachable, "Fiat is unavailable at fiat.url, so "+effect+": "+err.Error(), fix)
 }

@@ -63,7 +63,6 @@ func TestFiat_ReliesOnPluginForMutualTLS(t *testing.T) {
 		"plugin reaches Fiat": {&clouddriverv1.SelfCheck{Process: "p", FiatError: new("")}, OK, ""},
 		"plugin fails":        {&clouddriverv1.SelfCheck{Process: "p", FiatError: new("503")}, Warning, "can reach"},
 		"plugin is starting":  {&clouddriverv1.SelfCheck{Process: "p"}, Skipped, ""},
-		"older plugin":        {&clouddriverv1.SelfCheck{}, Warning, "upgrade the plugin"},
 		"no plugin":           {nil, Skipped, ""},
 	} {
 		all := Run(t.Context(), &Target{Config: &config.Config{Fiat: config.Fiat{URL: fake.URL}},

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -78,6 +79,9 @@ func pluginSkipReason(env *checkInput) string {
 
 func checkPluginConnection(_ context.Context, env *checkInput) []Finding {
 	switch p := env.Plugin; {
+	case errors.Is(p.Rejection, versions.ErrUnsupported):
+		return errorFinding(reasoncode.Unsupported, "the bridge rejects the Clouddriver plugin: "+p.Rejection.Error(),
+			"install the plugin of the bridge's release")
 	case p.Rejection != nil && p.IsRemote: // The caller can be a Clouddriver that is no longer in use.
 		return []Finding{{Level: Warning, Code: reasoncode.Unauthorized,
 			Text:    "the bridge rejects a Clouddriver plugin: " + p.Rejection.Error(),
@@ -117,14 +121,11 @@ func describeMissingPlugin(env *checkInput) Finding {
 		f.Fix = fmt.Sprintf("Clouddriver may still be starting, which can take %g minutes, but "+
 			"if the plugin does not connect, %s", pluginConnectTimeout.Minutes(), f.Fix)
 	}
-	if env.isPolling() {
-		f.Fix += " (plugins of 0.2.0 and earlier stay inactive if Clouddriver keeps its cache in Redis)"
-	}
 	if p.LastCallAt.IsZero() {
 		f.Text = fmt.Sprintf("the Clouddriver plugin has not connected yet (the bridge started %s ago)", absence)
 	}
 	switch {
-	case absence > pluginConnectTimeout && !p.IsRemote: // An older bridge does not report its plugin to this one.
+	case absence > pluginConnectTimeout && !p.IsRemote: // A remote plugin may use another bridge.
 		if f.Level = Fault; p.LastCallAt.IsZero() {
 			f.Text = fmt.Sprintf("the Clouddriver plugin has not connected since the bridge started %s ago, "+
 				"so the plugin is not loaded or cannot reach this bridge", absence)

@@ -285,10 +285,6 @@ var unknownOutcomeMessages = []string{
 	"no result from account",
 	"the cluster may have been changed",
 	"check the resource before you retry",
-	// The next three messages are from release 0.2.0. Profiles and errors from older bridges may still contain them.
-	"it may have changed the cluster",
-	"what became of the operation is not known",
-	"look at the object before you try again",
 	"i/o timeout",
 	"connection reset by peer",
 	"context deadline exceeded",

@@ -91,12 +91,11 @@ func TestProfileChecks_ApplyClouddriverDefaults(t *testing.T) {
 	}
 }
 
-func TestRetries_RejectsCurrentAndReleasedWordingOfUnknownOutcomes(t *testing.T) {
+func TestRetries_RejectsWordingOfUnknownOutcomes(t *testing.T) {
 	for message, want := range map[string]Level{
 		"outcome unknown":                     Fault,
 		"the cluster may have been changed":   Fault,
 		"check the resource before you retry": Fault,
-		"it may have changed the cluster":     Fault,
 		"TLS handshake timeout":               OK,
 	} {
 		profile := "kubernetes.jobExecutor.retries: {enabled: true, retryableErrorMessages: [" + message + "]}"

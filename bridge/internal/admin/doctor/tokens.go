@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
-	"github.com/fairlead/fairlead/bridge/internal/migrate/ownership"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -33,8 +32,6 @@ type TokensStatus struct {
 	Shared []identity.SharedToken
 	// IsFleetToken has the IDs of the tokens whose patterns are all under replaceAfter. They are meant to be permanent.
 	IsFleetToken map[string]bool
-	// Ownership is nil until the bridge has read the audit log.
-	Ownership *ownership.Report
 	// LastRestore is when a restore of the database was last detected, or zero.
 	LastRestore time.Time
 	Err         error
@@ -95,7 +92,7 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 	report(identity.TokenPermanent, reasoncode.NeverExpires,
 		"anyone who has a copy of these permanent tokens can connect an agent",
 		rejoin+` (for several accounts, see docs/guides/security.md#rotate-a-token)`)
-	return append(findings, checkTeamTokens(env)...)
+	return findings
 }
 
 // sharedTokenFindings returns a finding for each of the first shared tokens. It stays until the token is revoked,

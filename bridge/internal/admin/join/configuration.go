@@ -6,19 +6,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/fairlead/fairlead/internal/cachefields"
 )
 
 // This file renders the agent configuration, and quotes values with %q. For valid UTF-8, a quoted Go string is also a
 // single-line, double-quoted YAML string. A value therefore cannot change its YAML type or end a shell here-document.
 
-// renderAgentConfig returns the content of fairlead-agent.yml.
+// renderAgentConfig returns the content of fairlead-agent.yml. It states cacheFields, because the image is of the
+// bridge's release, which can be 0.7.0.
 func (p *Plan) renderAgentConfig(n resourceNames) string {
-	var proxied, keySecret, cacheFields string
-	if cachefields.IsSupportedBy(p.Release) {
-		cacheFields = "  cacheFields: reduced\n"
-	}
+	var proxied, keySecret string
 	if p.bindsToken() {
 		keySecret = ", certificateSecret: " + n.keySecretName()
 	}
@@ -30,11 +26,12 @@ func (p *Plan) renderAgentConfig(n resourceNames) string {
   tls: {pin: %q%s}
   auth: {tokenFile: /etc/fairlead/token/token%s}
 kubernetes:
-%s  accounts:
+  cacheFields: reduced
+  accounts:
     - name: %q
       serviceAccount: true
 %sprometheus: {enabled: true}
-`, p.BridgeAddress, p.CAPin, proxied, keySecret, cacheFields, p.Account, p.renderAccountSettings("      "))
+`, p.BridgeAddress, p.CAPin, proxied, keySecret, p.Account, p.renderAccountSettings("      "))
 }
 
 // renderAccountSettings returns the account's settings as indented lines of YAML.

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/fairlead/fairlead/bridge/internal/admin/adminclient"
 	"github.com/fairlead/fairlead/bridge/internal/admin/join"
 	"github.com/fairlead/fairlead/internal/release"
@@ -177,23 +175,12 @@ func TestPrepare_Warns(t *testing.T) {
 	}
 }
 
-func TestPrepare_AcceptsBridgeWithoutGroups(t *testing.T) {
-	bridge := newFakeBridge()
-	bridge.groupsErr = connect.NewError(connect.CodeUnimplemented, errors.New("not found"))
-	if got := bridge.enroll(t, newAgent()).Warnings; len(got) > 0 {
-		t.Errorf("got the warnings %q", got)
-	}
-}
-
-func TestEnroll_ReducesRowsIfTheAgentCan(t *testing.T) {
-	for tag, want := range map[string]bool{release.Current().Tag(): true, "0.4.0": false} {
-		bridge := newFakeBridge()
-		bridge.status.Release = tag
-		in := bridge.enroll(t, newAgent())
-		for _, s := range append(in.Scripts, join.Script{Name: "manifest", Text: in.Manifest}) {
-			if strings.Contains(strings.ReplaceAll(s.Text, "=", ": "), "cacheFields: reduced") != want {
-				t.Errorf("%s for release %s:\n%s", s.Name, tag, s.Text)
-			}
+// An agent of 0.7.0 caches whole manifests without the setting.
+func TestEnroll_StatesReducedRows(t *testing.T) {
+	in := newFakeBridge().enroll(t, newAgent())
+	for _, s := range append(in.Scripts, join.Script{Name: "manifest", Text: in.Manifest}) {
+		if !strings.Contains(strings.ReplaceAll(s.Text, "=", ": "), "cacheFields: reduced") {
+			t.Errorf("%s:\n%s", s.Name, s.Text)
 		}
 	}
 }

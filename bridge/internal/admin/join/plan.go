@@ -3,18 +3,14 @@ package join
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/fairlead/fairlead/bridge/internal/admin/adminclient"
 	"github.com/fairlead/fairlead/internal/accountname"
-	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -94,9 +90,6 @@ func Prepare(ctx context.Context, client adminclient.Client, a Agent) (*Plan, er
 		return nil, fmt.Errorf("the bridge reported the invalid CA pin %q", p.CAPin)
 	}
 
-	if err := p.checkEmptyNamespaces(ctx, client); err != nil {
-		return nil, err
-	}
 	if p.Conflict, err = findConflict(ctx, client, a.Account); err != nil {
 		p.warn("cannot check whether account %q already exists: %v", a.Account, err)
 	} else if p.Conflict != "" {
@@ -106,51 +99,6 @@ func Prepare(ctx context.Context, client adminclient.Client, a Agent) (*Plan, er
 	p.checkImage()
 	p.checkAddress(status.GetAgentsTlsNames(), a.BridgeAddress == "")
 	return p, nil
-}
-
-// checkEmptyNamespaces rejects an empty rbac.namespaces that would remove an account's limit, because a failed template
-// can produce that list. For other accounts, it warns, because the list was the chart's default up to 0.5.0.
-func (p *Plan) checkEmptyNamespaces(ctx context.Context, client adminclient.Client) error {
-	namespaces := p.Values.RBAC.Namespaces
-	if namespaces == nil || len(namespaces) > 0 {
-		return nil
-	}
-
-	const fix = "list the namespaces, or remove the key to grant access to the whole cluster"
-	current, err := findNamespaces(ctx, client, p.Account)
-	if err != nil {
-		return fmt.Errorf("rbac.namespaces is empty, and the namespaces of account %q are unknown: %w; %s",
-			p.Account, err, fix)
-	}
-	if len(current) > 0 {
-		return newFieldError("values", "rbac.namespaces is empty, but account %q is limited to %s; %s",
-			p.Account, english.List(current, maxListedNamespaces), fix)
-	}
-	p.warn("rbac.namespaces is empty, so the agent has access to the whole cluster; list the namespaces, or remove the key")
-	return nil
-}
-
-// findNamespaces returns the namespaces to which an account is limited. An account that does not exist has none.
-func findNamespaces(ctx context.Context, client adminclient.Client, name string) ([]string, error) {
-	list, err := client.ListAccounts(ctx, &adminv1.ListAccountsRequest{})
-	if err != nil {
-		return nil, err
-	}
-	if !slices.ContainsFunc(list.GetAccounts(), func(a *adminv1.Account) bool { return a.GetName() == name }) {
-		return nil, nil
-	}
-
-	response, err := client.GetAccount(ctx, &adminv1.GetAccountRequest{Name: name})
-	if err != nil {
-		return nil, err
-	}
-	if response.GetDeclaration() == "" {
-		return nil, nil // The bridge has not accepted the account from any agent.
-	}
-
-	var declaration struct{ Namespaces []string }
-	err = json.Unmarshal([]byte(response.GetDeclaration()), &declaration)
-	return declaration.Namespaces, err
 }
 
 // bridgeRelease returns the release that the agent should run. This is the bridge's release, because the registry is
@@ -180,9 +128,6 @@ func findConflict(ctx context.Context, client adminclient.Client, name string) (
 		}
 	}
 	groups, err := client.ListGroups(ctx, &adminv1.ListGroupsRequest{})
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return "", nil // This bridge version does not support groups.
-	}
 	if err != nil {
 		return "", err
 	}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -107,9 +106,7 @@ func (in *Installation) helmScript(n resourceNames, values string) string {
 		// The chart knows that the token's Secret exists, and therefore does not allow the agent to create Secrets.
 		lines = append(lines, "--set token.certificateSecret="+n.secretName())
 	}
-	if cachefields.IsSupportedBy(in.Release) {
-		lines = append(lines, "--set config.kubernetes.cacheFields=reduced")
-	}
+	lines = append(lines, "--set config.kubernetes.cacheFields=reduced")
 	lines = append(lines, "--set token.secretName="+n.secretName(),
 		// Helm reads a value that starts with a brace as a list.
 		"--set-string "+shell.Quote("accounts[0].name="+strings.ReplaceAll(in.Account, "{", `\{`))+" --set 'accounts[0].serviceAccount=true'")

@@ -11,10 +11,9 @@ import (
 func TestCountOutdated_CountsEveryAgentOfABuild(t *testing.T) {
 	current := session.Summary{Agent: &linkv1.Agent{Version: "v2.0.0", Capability: uint32(link.Current)}}
 	oldVersion := session.Summary{Agent: &linkv1.Agent{Version: "v1.0.0", Capability: uint32(link.Current)}}
-	oldCapability := session.Summary{Agent: &linkv1.Agent{Version: "v2.0.0", Capability: uint32(link.Oldest)}}
 
-	sessions := []session.Summary{current, oldVersion, oldCapability, oldVersion, current}
-	if got := countOutdated(sessions, "v2.0.0"); got != 3 {
-		t.Errorf("got %d outdated agents, want 3", got)
+	sessions := []session.Summary{current, oldVersion, oldVersion, current}
+	if got := countOutdated(sessions, "v2.0.0"); got != 2 {
+		t.Errorf("got %d outdated agents, want 2", got)
 	}
 }

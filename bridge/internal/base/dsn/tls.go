@@ -19,7 +19,7 @@ const (
 )
 
 // tlsVerifiedCA verifies the CA but not the host name. The Go driver has no such mode, so a DSN expresses it as
-// tls=true&sslMode=VERIFY_CA. Package store honors that only with a CA file, and older bridges verify both.
+// tls=true&sslMode=VERIFY_CA. Package store honors that only with a CA file.
 const tlsVerifiedCA = "VERIFY_CA"
 
 // tlsOptions are the known TLS options of Connector/J and the MariaDB driver.

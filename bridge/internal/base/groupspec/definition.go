@@ -147,7 +147,7 @@ func (w WaveDefinition) HasOnlySize() bool {
 // waveObject has the fields of WaveDefinition without its JSON methods.
 type waveObject WaveDefinition
 
-// MarshalJSON uses the short form if possible, because bridges of version 0.2.0 accept only that form.
+// MarshalJSON uses the short form if possible, as users write it.
 func (w WaveDefinition) MarshalJSON() ([]byte, error) {
 	if w.HasOnlySize() {
 		return json.Marshal(w.Size)

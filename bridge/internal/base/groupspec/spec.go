@@ -2,7 +2,7 @@
 //
 // A group has two forms. Definition is what a user wrote. Its JSON is the "definition" field of the admin API and is
 // stored unchanged. Spec is the parsed form with defaults applied. Package config parses both accounts.groups and
-// stored definitions into a Spec, so both accept the same values. Files also accept the names in FileKeys.
+// stored definitions into a Spec, so both accept the same values. FileKeys lists the keys that differ.
 //
 // To add an option, add a field to both types, with its key as the tag. The configuration decoder and the console's
 // form handler find it there. Then copy it in Spec.Definition, and add a flag to "fairlead group set" and an input to

@@ -5,8 +5,8 @@ import "strings"
 // minChainLength is the number of clauses from which a text is shown as a list.
 const minChainLength = 3
 
-// Lines splits a chain of semicolons into its clauses. Checks write no such chains, but they quote agents, clusters
-// and older bridges. Text in quotes or parentheses stays intact.
+// Lines splits a chain of semicolons into its clauses. Checks write no such chains, but they quote agents and
+// clusters. Text in quotes or parentheses stays intact.
 func Lines(text string) []string {
 	if text == "" {
 		return nil

@@ -33,7 +33,7 @@ func (f Finding) forTeam(isVisible func(account string) bool) (_ Finding, isShow
 	}
 	accounts := f.Accounts.Names()
 	isAboutAgents := strings.HasPrefix(f.Check, "agents-")
-	// An older bridge sends no accounts, so the name of the check also counts.
+	// A finding can lack its accounts, so the name of the check also counts.
 	isAboutAccounts := len(accounts) > 0 || strings.HasPrefix(f.Check, "accounts-")
 	if !isAboutAgents && !isAboutAccounts {
 		return Finding{Check: f.Check, Level: f.Level, Code: reasoncode.Degraded, Fix: askOperatorFix,

@@ -33,7 +33,7 @@ An agent usually declares its account in its configuration. The bridge can also 
 accounts with their kubeconfigs, and assign them to agents that can reach their clusters.`,
 	}
 	accounts.AddCommand(dynamicCommands(o)...)
-	accounts.AddCommand(listAccountsCommand(o), showCommand(o), removeAccountCommand(o), evictCommand(o),
+	accounts.AddCommand(listAccountsCommand(o), showCommand(o), removeAccountCommand(o),
 		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o), acknowledgeCommand(o),
 		withClusterFlag(o, allowReplacementCommand(o)))
 

@@ -119,7 +119,7 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 // hasAnyState reports whether a pattern for one of the states selects an account. A large fleet always has a few
 // reconnecting accounts, so the result must not depend on a reconnect.
 func hasAnyState(a *adminv1.Account, states []string) bool {
-	if accounthealth.State(a.GetDetailedState()) == accounthealth.StateReturning {
+	if accounthealth.StateOf(a) == accounthealth.StateReturning {
 		return false // Only its name may cancel a return.
 	}
 	if a.GetPaused() && slices.Contains(states, "paused") {

@@ -12,8 +12,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// withClusterFlag adds --cluster to "allow-replacement". The flag has its own procedure, because an older bridge would
-// ignore a new field and approve the replacement of a built-in account.
+// withClusterFlag adds --cluster to "allow-replacement".
 func withClusterFlag(o *cmdutil.Options, command *cobra.Command) *cobra.Command {
 	command.Long += `
 

@@ -60,13 +60,6 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account unseal prod-eu`,
 		}),
-		dynamicChangeCommand(o, "delete", &cobra.Command{
-			Hidden: true,
-			Short:  "Delete dynamic accounts",
-			Long: `Delete dynamic accounts, including their definitions and cached resources.
-
-Prefer "fairlead account remove", which works for every account.`,
-		}),
 	}
 }
 
@@ -272,18 +265,13 @@ func printScanResults(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*a
 // sets the help text in c, and dynamicChangeCommand adds the usage line, flags and handler.
 func dynamicChangeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Command {
 	request := adminv1.ChangeDynamicAccountsRequest{Change: change}
-	var yes bool
 	var wait time.Duration
 	c.Use, c.Args = change+" ACCOUNT...", cmdutil.RangeArgs(1, cmdutil.MaxArgs)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if change == "delete" && !yes && !request.DryRun {
-			return fmt.Errorf("deleting %s also deletes the stored definition and cached resources; add --yes to confirm",
-				strings.Join(args, ", "))
-		}
 		if err := validateWaitTimeout(wait); err != nil {
 			return err
 		}
-		if change == "deactivate" || change == "delete" {
+		if change == "deactivate" {
 			cmdutil.WarnAboutFreezes(o, c, args)
 		}
 		request.Names, request.WaitMs = args, toMilliseconds(wait)
@@ -291,12 +279,7 @@ func dynamicChangeCommand(o *cmdutil.Options, change string, c *cobra.Command) *
 		if err != nil {
 			return err
 		}
-		err = printChangeResults(o, c, response.GetResults(), wait, request.DryRun)
-		if err != nil && change == "delete" && slices.ContainsFunc(response.GetResults(), isUnknownAccount) {
-			return cmdutil.NewError(o.ExitCode(err), err.Error()+
-				`; to remove an account that is not dynamic, run "fairlead account remove ACCOUNT --yes"`)
-		}
-		return err
+		return printChangeResults(o, c, response.GetResults(), wait, request.DryRun)
 	}
 	if change != "seal" && change != "unseal" { // These two changes are synchronous, so they need no --wait.
 		c.Flags().BoolVar(&request.DryRun, "dry-run", false, "show what would happen without changing anything")
@@ -313,13 +296,8 @@ func dynamicChangeCommand(o *cmdutil.Options, change string, c *cobra.Command) *
 	if change == "activate" {
 		c.Flags().StringVar(&request.Zone, "zone", "", "change the accounts' zone, so that they are assigned only to agents in this zone")
 	}
-	if change == "delete" {
-		c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion")
-	}
 	return c
 }
-
-func isUnknownAccount(r *adminv1.DynamicResult) bool { return r.GetCode() == "unknown" }
 
 // pendingStates are the states in which a requested change has not taken effect yet.
 var pendingStates = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE", "DEACTIVATING", "DELETING"}
@@ -358,7 +336,7 @@ func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.Dy
 			slices.Contains(pendingStates, state) || state == "ACTIVE" && r.GetAccount().GetReason() != "" {
 			failed++
 		}
-		if isUnknownAccount(r) {
+		if r.GetCode() == "unknown" {
 			unknown++
 		}
 	}

@@ -61,8 +61,7 @@ func (f *accountFilter) matches(a *adminv1.Account) bool {
 		if state == "frozen" {
 			return a.GetFreeze() != nil // A frozen account can have a more severe health than Frozen.
 		}
-		// Scripts select a waiting or returning account by the values in its JSON, which differ from its health.
-		return state == a.GetState() || state == a.GetHealth() || state == string(accounthealth.ForAccount(a))
+		return state == a.GetState() || state == a.GetHealth()
 	}
 	return (len(f.namePatterns) == 0 || glob.MatchAny(f.namePatterns, a.GetName())) &&
 		(len(f.states) == 0 || slices.ContainsFunc(f.states, hasState)) &&

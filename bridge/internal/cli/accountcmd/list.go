@@ -55,12 +55,6 @@ func listAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, w
 	if err != nil {
 		return err
 	}
-	// An older bridge reports neither health nor labels. Reject the selector in that case, because a selector such as
-	// env!=prod would match every account.
-	if all := response.GetAccounts(); !filter.selector.Empty() && len(all) > 0 && all[0].GetHealth() == "" {
-		return cmdutil.NewError(cmdutil.ExitUnreachable, fmt.Sprintf("%s does not report account labels; "+
-			"upgrade the bridge to use --selector", o.DescribeBridge()))
-	}
 	if watch {
 		return watchAccounts(o, c, filter, response.GetAccounts())
 	}
@@ -115,7 +109,7 @@ func accountColumns(wide bool) []string {
 func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 	lastSeen := output.FormatAgo(a.GetLastSeen(), now)
 	switch {
-	case a.GetState() == "released":
+	case a.GetState() == "released" || a.GetState() == "returning":
 		lastSeen = "" // The built-in provider may be serving the account.
 	case accounthealth.ConnectionStatus(a) == "Connected":
 		lastSeen = "now"
@@ -143,7 +137,7 @@ func unhealthyReason(a *adminv1.Account) string {
 	var reasons []string
 	switch state := accounthealth.StateOf(a); state {
 	case "waiting":
-		return a.GetProblem() // An earlier bridge also reports a freeze, which does not apply.
+		return a.GetProblem()
 	case "returning":
 		return "moving back to the built-in Kubernetes provider"
 	case "connected":

@@ -191,32 +191,3 @@ func previewDeclaredAccountRemoval(o *cmdutil.Options, c *cobra.Command, name st
 		printImpacts(w, impacts)
 	})
 }
-
-// evictCommand returns the hidden "account evict" command, which is kept for compatibility. Unlike "account remove", it
-// rejects dynamic accounts.
-func evictCommand(o *cmdutil.Options) *cobra.Command {
-	var yes bool
-	evict := &cobra.Command{
-		Use:    "evict ACCOUNT...",
-		Hidden: true,
-		Short:  "Remove accounts that are not dynamic",
-		Long: `Remove accounts that are not dynamic, and delete their cached resources. A pattern matches only
-disconnected accounts.
-
-Prefer "fairlead account remove", which works for every account.`,
-		Args: cmdutil.RangeArgs(1, cmdutil.MaxArgs),
-		RunE: func(c *cobra.Command, args []string) error {
-			if !yes {
-				return cmdutil.UsageErrorf("removing %s deletes cached resources; add --yes to confirm", strings.Join(args, ", "))
-			}
-			client, err := o.Client()
-			if err != nil {
-				return err
-			}
-			return forEachAccount(c.Context(), client, args, []string{"stale"},
-				func(name string) error { return removeDeclaredAccount(o, c, name, nil) })
-		},
-	}
-	evict.Flags().BoolVar(&yes, "yes", false, "confirm the removal")
-	return evict
-}

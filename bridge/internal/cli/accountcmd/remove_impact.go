@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -27,10 +26,6 @@ const previewTimeout = 10 * time.Second
 func loadImpacts(o *cmdutil.Options, c *cobra.Command, names []string) ([]*adminv1.RemovalImpact, error) {
 	response, err := cmdutil.Call(o, c, cmdutil.AdminClient.PreviewAccountRemoval,
 		&adminv1.PreviewAccountRemovalRequest{Names: names})
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		cmdutil.Warnf(c, "the bridge is too old to list the affected groups, tokens and built-in accounts")
-		return nil, nil
-	}
 	return response.GetImpacts(), err
 }
 

@@ -51,7 +51,7 @@ in polling mode.`,
 			if err := o.Print(c.OutOrStdout(), response, func(w io.Writer) { printResync(w, response) }); err != nil {
 				return err
 			}
-			return checkResync(c.ErrOrStderr(), args[0], response)
+			return checkResync(args[0], response)
 		},
 	}
 	resync.Flags().Var(&kind, "kind",
@@ -59,13 +59,8 @@ in polling mode.`,
 	return resync
 }
 
-// checkResync returns an error if the cache may still differ from the cluster. It writes a warning if the agent listed
-// nothing because of its version.
-func checkResync(warnings io.Writer, account string, response *adminv1.ResyncAccountResponse) error {
-	if !response.GetListed() {
-		fmt.Fprintln(warnings, "Warning: The cache was compared only with the agent's records, not with the cluster, "+
-			"because the agent or its bridge is too old. Upgrade them, or restart the agent to list all resources.")
-	}
+// checkResync returns an error if the cache may still differ from the cluster.
+func checkResync(account string, response *adminv1.ResyncAccountResponse) error {
 	if failures := response.GetListFailures(); len(failures) > 0 {
 		return fmt.Errorf("account %q: %s failed, so those resources may be out of date or missing in the cache",
 			account, english.Pluralize(len(failures), "list"))

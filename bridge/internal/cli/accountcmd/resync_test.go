@@ -15,17 +15,14 @@ func TestResync_ReportsWhatWasNotCompared(t *testing.T) {
 		wantErr    bool
 	}{
 		"everything was listed": {&adminv1.ResyncAccountResponse{Groups: groups, Listed: true}, "in sync", false},
-		"the agent is old": {&adminv1.ResyncAccountResponse{Groups: groups},
-			"only with the agent's records", false},
 		"a list failed": {&adminv1.ResyncAccountResponse{Groups: groups, Listed: true,
 			ListFailures: []*adminv1.ListFailure{{Kind: "job", Namespace: "shop", Reason: "forbidden"}}},
 			"not listed in namespace shop: forbidden", true},
 	} {
 		var out strings.Builder
 		printResync(&out, c.response)
-		err := checkResync(&out, "prod", c.response)
-		if (err != nil) != c.wantErr || !strings.Contains(out.String(), c.wantOutput) ||
-			strings.Contains(out.String(), "Warning") == c.response.GetListed() {
+		err := checkResync("prod", c.response)
+		if (err != nil) != c.wantErr || !strings.Contains(out.String(), c.wantOutput) {
 			t.Errorf("%s: got the error %v and the output:\n%s", name, err, &out)
 		}
 	}

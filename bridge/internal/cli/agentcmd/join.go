@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -26,12 +25,11 @@ import (
 
 // joinFlags are the flags of "agent join".
 type joinFlags struct {
-	agent join.Agent
-	// labelList holds --labels, and labels holds the released flag --label, which does not split at commas.
-	labelList, labels []string
-	manifestOnly      bool
-	createsNamespace  bool
-	valuesFiles       []string
+	agent            join.Agent
+	labels           []string
+	manifestOnly     bool
+	createsNamespace bool
+	valuesFiles      []string
 }
 
 func joinCommand(o *cmdutil.Options) *cobra.Command {
@@ -87,9 +85,7 @@ The output contains the token. Do not paste it into a chat or a ticket.`,
 	flags.BoolVar(&f.manifestOnly, "export", false, "print only a Kubernetes manifest")
 	flags.StringSliceVar(&a.ReadRoles, "read", nil, "allow only these roles to view the account (permissions.READ)")
 	flags.StringSliceVar(&a.WriteRoles, "write", nil, "allow only these roles to deploy to the account (permissions.WRITE)")
-	flags.StringSliceVar(&f.labelList, "labels", nil, "labels that groups can select, such as env=prod,region=eu")
-	flags.StringArrayVar(&f.labels, "label", nil, "one label, as KEY=VALUE")
-	flags.Lookup("label").Hidden = true
+	flags.StringSliceVar(&f.labels, "labels", nil, "labels that groups can select, such as env=prod,region=eu")
 	flags.StringVar(&a.BridgeAddress, "agent-address", "",
 		"HOST:PORT that the agent connects to (default: the bridge's agents.advertise setting)")
 	flags.BoolVar(&a.BehindTLSProxy, "proxied", false,
@@ -105,18 +101,12 @@ The output contains the token. Do not paste it into a chat or a ticket.`,
 	flags.BoolVar(&a.OpenShift, "openshift", false, "omit the fixed user and group IDs, which OpenShift assigns")
 	flags.StringVar(&a.RBACLevel, "rbac", join.DefaultRBAC, `permission level for the agent: "view" (read-only), `+
 		`"deploy" (write access to workloads and related resources), or "admin" (full access)`)
-	cmdutil.AddFlagAlias(command, "address", "agent-address")
-	cmdutil.AddFlagAlias(command, "rights", "rbac")
 	flags.DurationVar(&a.EnrollWithin, "enroll-within", 0,
 		"bind the token to the first agent that enrolls within this time, such as 1h (recommended)")
 	flags.DurationVar(&a.TokenTTL, "ttl", 0,
 		"how long a reusable token grants access, such as 30d (default: never expires)")
 	return command
 }
-
-// commaSeparatedLabelsPattern matches a value such as env=prod,region=eu. The --labels flag splits
-// such a value, but --label does not, so the command prints a warning.
-var commaSeparatedLabelsPattern = regexp.MustCompile(`,[^, ]+=`)
 
 // completeAndValidate validates the flags and sets the remaining fields of f.agent.
 func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (err error) {
@@ -139,18 +129,13 @@ func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (e
 	if f.agent.Values, err = readValues(f.valuesFiles); err != nil {
 		return err
 	}
-	f.agent.IsRBACLevelExplicit = c.Flags().Changed("rbac") || c.Flags().Changed("rights")
+	f.agent.IsRBACLevelExplicit = c.Flags().Changed("rbac")
 	if !f.agent.IsRBACLevelExplicit {
 		f.agent.RBACLevel = f.agent.Values.RBAC.Level
 	}
 	f.agent.RBACLevel = cmp.Or(f.agent.RBACLevel, join.DefaultRBAC)
-	if f.agent.Labels, err = join.ParseLabels(append(f.labelList, f.labels...)); err != nil {
+	if f.agent.Labels, err = join.ParseLabels(f.labels); err != nil {
 		return err
-	}
-	for _, label := range f.labels {
-		if commaSeparatedLabelsPattern.MatchString(label) {
-			cmdutil.Warnf(c, "--label %q sets one label; use --labels to set several", label)
-		}
 	}
 	return f.agent.Validate()
 }
@@ -173,14 +158,14 @@ func readValues(files []string) (join.Values, error) {
 	if err != nil {
 		return join.Values{}, err
 	}
-	if values.RBAC.Namespaces != nil {
+	if len(values.RBAC.Namespaces) > 0 {
 		return values, nil
 	}
 	return values, rejectNamespacesKey(files[0], content)
 }
 
-// rejectNamespacesKey returns an error if a values file has the key rbac.namespaces without a list. Such a key can come
-// from a failed template, and would grant access to the whole cluster.
+// rejectNamespacesKey returns an error if a values file has the key rbac.namespaces without a namespace. Such a key can
+// come from a failed template, and would grant access to the whole cluster.
 func rejectNamespacesKey(file string, content []byte) error {
 	var keys struct {
 		RBAC map[string]any `yaml:"rbac"`

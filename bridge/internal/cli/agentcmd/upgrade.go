@@ -35,7 +35,7 @@ are skipped, and listed with the next step. See docs/guides/upgrade.md#skipped-a
 The exit code is 1 if an upgrade failed, and otherwise 6 if an agent was skipped.`,
 		Example: `  fairlead agent upgrade --dry-run
   fairlead agent upgrade 'staging-*' --yes
-  fairlead agent upgrade prod-eu --version 0.3.0 --yes`,
+  fairlead agent upgrade prod-eu --version 0.7.0 --yes`,
 		Args: cmdutil.RangeArgs(0, cmdutil.MaxArgs),
 		RunE: func(c *cobra.Command, accounts []string) error { return f.run(c, o, accounts) },
 	}

@@ -2,7 +2,6 @@
 package cacmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 
@@ -42,25 +41,17 @@ See docs/reference/access.md#custom-certificates.`,
 		{"finish", "retire", "Stop trusting previous CAs", retireHelp,
 			"Finish the rotation a day after activation", printRetireResult},
 	} {
-		c.AddCommand(s.newCommand(o, s.name))
-		if s.step != "" && s.step != s.name { // Earlier releases used the step as the command name.
-			released := s.newCommand(o, s.step)
-			cmdutil.HideOldName(released, "fairlead ca "+s.name)
-			c.AddCommand(released)
-		}
+		c.AddCommand(s.newCommand(o))
 	}
 	return c
 }
 
-func (s stepCommand) newCommand(o *cmdutil.Options, name string) *cobra.Command {
+func (s stepCommand) newCommand(o *cmdutil.Options) *cobra.Command {
 	request := &adminv1.ReplaceAuthorityRequest{Step: s.step}
 	c := &cobra.Command{
-		Use: name, Short: s.short, Long: s.long, Args: cmdutil.RangeArgs(0, 0),
+		Use: s.name, Short: s.short, Long: s.long, Args: cmdutil.RangeArgs(0, 0),
 		Example: fmt.Sprintf("  # %s\n  fairlead ca %s", s.example, s.name),
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := requireCheckingBridge(o, c, request); err != nil {
-				return err
-			}
 			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ReplaceAuthority, request)
 			if err != nil {
 				return err
@@ -83,20 +74,6 @@ func (s stepCommand) newCommand(o *cmdutil.Options, name string) *cobra.Command 
 	return c
 }
 
-// requireCheckingBridge returns an error if an older bridge would activate the next CA without the user's consent. Such
-// a bridge checks no agent, and discards the key that a rollback needs.
-func requireCheckingBridge(o *cmdutil.Options, c *cobra.Command, request *adminv1.ReplaceAuthorityRequest) error {
-	if request.GetStep() != "replace" || request.GetAllowUnverified() || request.GetForce() {
-		return nil
-	}
-	current, err := cmdutil.Call(o, c, cmdutil.AdminClient.ReplaceAuthority, &adminv1.ReplaceAuthorityRequest{})
-	if err == nil && current.GetProgress() == nil {
-		err = errors.New("this bridge is too old to check its agents or to roll back, so nothing was changed; " +
-			"upgrade the bridges, or add --allow-unverified if every agent has the new pin")
-	}
-	return err
-}
-
 func printGenerateResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	if len(m.GetFormerPins()) > 0 {
 		fmt.Fprintln(w, `Warning: The previous rotation is not finished. "fairlead ca retire" finishes it, and `+
@@ -112,8 +89,8 @@ const activateHelp = `Activate the next CA on all bridges.
 First, configure every agent with the pins of both CAs. The command changes nothing and lists the
 agents that would be locked out, unless you add --force.
 
-The bridges cannot check disconnected agents, agents of release 0.2.0 or earlier, or plugins that
-connect over the network. After you have checked them yourself, add --allow-unverified.
+The bridges cannot check disconnected agents, or plugins that connect over the network. After you
+have checked them yourself, add --allow-unverified.
 
 To undo the activation, run "fairlead ca rollback".`
 

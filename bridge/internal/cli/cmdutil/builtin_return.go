@@ -27,8 +27,7 @@ func PrintBuiltInReturn(w io.Writer, account string, response ReturnResponse) {
 		fmt.Fprintf(w, "Clouddriver confirmed that it uses built-in account %s.\n", account)
 		printFirstPoll(w, builtin.PollStatus(response.GetFirstPoll()))
 	case store.ReturnUnconfirmed:
-		fmt.Fprintf(w, "The switch to built-in account %s is unconfirmed, because Clouddriver's plugin is too old. "+
-			"Check the account in Spinnaker.\n", account)
+		fmt.Fprintf(w, "The switch to built-in account %s is unconfirmed. Check the account in Spinnaker.\n", account)
 	case store.ReturnWithoutBuiltIn:
 		fmt.Fprintf(w, "Clouddriver has reported no built-in account that takes the name %s.\n", account)
 	}

@@ -3,7 +3,6 @@ package cmdutil
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"path"
 	"strings"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/admin/adminclient"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/versions"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
@@ -87,11 +88,8 @@ func (c *clientInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc 
 			response, err := next(ctx, r)
 			stopWatch(connect.IsWireError(err) && connect.CodeOf(err) == connect.CodeUnavailable)
 			switch {
-			case connect.CodeOf(err) == connect.CodeUnimplemented && isRolloutProcedure(procedure):
-				return nil, NewError(ExitUnreachable, fmt.Sprintf("%s does not support this command; upgrade the "+
-					"bridge to the version of this CLI, or check that --bridge is its admin address", o.DescribeBridge()))
-			case connect.CodeOf(err) == connect.CodeUnimplemented && isOptional(procedure):
-				return nil, err
+			case err == nil:
+				return response, o.checkBridgeVersion(response)
 			case !isReadOnly(procedure):
 				return response, o.ExplainWriteError(err)
 			case !o.RetryReads || !isBridgeRestarting(err) || time.Now().After(deadline):
@@ -104,9 +102,16 @@ func (c *clientInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc 
 	}
 }
 
-// isOptional reports whether a command continues without a procedure that an older bridge lacks.
-func isOptional(procedure string) bool {
-	return procedure == adminv1connect.AdminServicePreviewAccountRemovalProcedure
+// checkBridgeVersion returns an error if a response shows that the bridge is too old for this CLI.
+func (o *Options) checkBridgeVersion(response connect.AnyResponse) error {
+	status, isStatus := response.Any().(*adminv1.GetStatusResponse)
+	if !isStatus {
+		return nil
+	}
+	if err := versions.CheckPeer(o.DescribeBridge(), status.GetVersion()); err != nil {
+		return NewError(ExitUnreachable, err.Error())
+	}
+	return nil
 }
 
 // isReadOnly reports whether a procedure is known to change nothing.
@@ -118,14 +123,6 @@ func isReadOnly(procedure string) bool {
 		procedure == adminv1connect.AdminServicePreviewGroupProcedure ||
 		procedure == adminv1connect.AdminServicePreviewAccountRemovalProcedure ||
 		procedure == adminv1connect.AdminServicePlanMigrationProcedure
-}
-
-// isRolloutProcedure reports whether a procedure lists, aborts or rolls back rollouts. Bridges up to release 0.2.0 do
-// not implement these procedures.
-func isRolloutProcedure(procedure string) bool {
-	return procedure == adminv1connect.AdminServiceListRolloutsProcedure ||
-		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure ||
-		procedure == adminv1connect.AdminServiceRollBackRolloutProcedure
 }
 
 func (c *clientInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {

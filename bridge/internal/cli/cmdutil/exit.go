@@ -11,7 +11,6 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin/apierror"
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/install/discovery"
 	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -133,7 +132,7 @@ func (o *Options) ExplainError(err error) error {
 		return NewError(ExitUnreachable, rpcErr.Message())
 	case code == connect.CodeNotFound:
 		return &ExitError{Code: ExitNotFound, Message: rpcErr.Message(),
-			Reason: legacy.NotFoundCode(apierror.Detail(err).GetReasonCode(), rpcErr.Message())}
+			Reason: reasoncode.Parse(apierror.Detail(err).GetReasonCode())}
 	case code == connect.CodeInvalidArgument:
 		return NewError(ExitUsage, rpcErr.Message())
 	}

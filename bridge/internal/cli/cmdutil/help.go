@@ -1,7 +1,6 @@
 package cmdutil
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -15,10 +14,4 @@ func GroupCommands(parent *cobra.Command, id, title string, names ...string) {
 			c.GroupID = id
 		}
 	}
-}
-
-// HideOldName hides a command that only exists under a released name. Its help refers to the documented command.
-func HideOldName(c *cobra.Command, documented string) {
-	c.Hidden = true
-	c.Long = fmt.Sprintf("This is an older name of %q.\n\n%s", documented, c.Long)
 }

@@ -53,7 +53,6 @@ if an error occurred, or if any cluster or resource could not be compared.`,
 	flags := command.Flags()
 	flags.VarP(&paths, "file", "f",
 		`file or directory with YAML or JSON manifests, or "-" for standard input; can be repeated`)
-	cmdutil.AddFlagAlias(command, "filename", "file")
 	flags.BoolVarP(&recursive, "recursive", "R", false, "also read the subdirectories of each directory")
 	flags.StringVarP(&request.Namespace, "namespace", "n", "",
 		"namespace for manifests that have none (default: the account's default namespace)")

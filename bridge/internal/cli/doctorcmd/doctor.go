@@ -68,7 +68,6 @@ scratch table. This test runs at most once a minute.`,
 		"Clouddriver profile, SpinnakerService file, or Halyard directory to check (repeatable, in load order)")
 	c.Flags().StringVar(&flags.agentsAddress, "agent-address", "",
 		"also test the agent endpoint at HOST:PORT from this machine")
-	cmdutil.AddFlagAlias(c, "agents-address", "agent-address")
 	c.Flags().BoolVar(&flags.showAll, "all", false, "also show passed and skipped checks")
 	return c
 }
@@ -151,7 +150,7 @@ func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
 	seen := map[problem.Finding]bool{}
 	for _, f := range findings {
 		key := f
-		key.Code = "" // Older bridges send no code.
+		key.Code = "" // The API gives a code to a finding that has none here.
 		if f.Level == doctor.Skipped && (ran[f.Check] || f.Text != skipReasons[f.Check].Text) || seen[key] {
 			continue
 		}

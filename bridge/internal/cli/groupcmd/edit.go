@@ -2,7 +2,6 @@ package groupcmd
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -52,8 +51,8 @@ if someone else changes the group at the same time.`,
 
 // hasSettingFlag reports whether the user set the flag of at least one setting.
 func hasSettingFlag(c *cobra.Command) bool {
-	for _, names := range flagsBySetting() {
-		if slices.ContainsFunc(names, c.Flags().Changed) {
+	for _, flag := range flagsBySetting() {
+		if c.Flags().Changed(flag) {
 			return true
 		}
 	}

@@ -25,13 +25,9 @@ Groups are optional. A group is a Spinnaker account that deploys to many cluster
 groups in the bridge configuration (accounts.groups) or with "fairlead group create".
 See docs/groups/README.md.`,
 	}
-	release := groupResetCommand(o)
-	release.Use = "release"
-	cmdutil.HideOldName(release, "fairlead group reset")
 	group.AddCommand(groupListCommand(o), groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o),
 		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupRollbackCommand(o),
-		groupDriftCommand(o), groupResetCommand(o), release)
-	group.AddCommand(groupCreateCommand(o), groupEditCommand(o))
+		groupDriftCommand(o), groupResetCommand(o), groupCreateCommand(o), groupEditCommand(o))
 	return group
 }
 

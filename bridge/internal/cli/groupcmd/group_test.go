@@ -32,7 +32,7 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 			"service/n/a": "its last rollback is incomplete", "service/n/b": "its last rollback is incomplete"},
 		Accounts: []*adminv1.SyncGroupResponse_Account{{Name: "eu-1"},
 			{Name: "eu-2", Lacked: []*adminv1.SyncGroupResponse_Lacking{outOfSync("configmap/n/a", true, ""),
-				outOfSync("deployment/n/b", false, ""), {Object: "deployment/n/c", Unverified: true}}},
+				{Object: "deployment/n/b", Differs: true}, {Object: "deployment/n/c", Unverified: true}}},
 			{Name: "eu-3", Lacked: []*adminv1.SyncGroupResponse_Lacking{outOfSync("configmap/n/a", false, "its agent is away")}}}}
 	for _, c := range []struct {
 		dry  bool

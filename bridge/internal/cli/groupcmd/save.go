@@ -31,8 +31,7 @@ func previewGroup(o *cmdutil.Options, c *cobra.Command, request *adminv1.SetGrou
 	})
 }
 
-// previewAndSaveGroup saves a request that has a precondition. The preview also fails on a bridge that is too old for
-// preconditions, and would ignore them.
+// previewAndSaveGroup saves a request that has a precondition, and prints its preview.
 func previewAndSaveGroup(o *cmdutil.Options, c *cobra.Command, request *adminv1.SetGroupRequest, message string) error {
 	preview, err := cmdutil.Call(o, c, cmdutil.AdminClient.PreviewGroup, &adminv1.PreviewGroupRequest{Change: request})
 	if err != nil {

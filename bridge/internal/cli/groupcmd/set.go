@@ -27,18 +27,18 @@ type setFlags struct {
 	maxFailures, maxConcurrent uint32
 }
 
-// flagsBySetting returns the flag that sets each key of a definition, followed by the flag's aliases.
-func flagsBySetting() map[string][]string {
-	return map[string][]string{
-		"accounts": {"accounts"}, "except": {"except"}, "zones": {"zones"}, "labels": {"labels"}, "waves": {"waves"},
-		"maximumFailures": {"max-failures", "maximum-failures"},
-		"skipAbsent":      {"skip-disconnected", "skip-absent"},
-		"awaitAbsent":     {"wait-for-disconnected", "await-absent"},
-		"settle":          {"readiness-timeout", "settle"},
-		"maxConcurrent":   {"max-concurrent"},
-		"autoRollback":    {"auto-rollback"},
-		"syncOnConnect":   {"sync-on-connect"},
-		"substitute":      {"substitute"},
+// flagsBySetting returns the flag that sets each key of a definition.
+func flagsBySetting() map[string]string {
+	return map[string]string{
+		"accounts": "accounts", "except": "except", "zones": "zones", "labels": "labels", "waves": "waves",
+		"maximumFailures": "max-failures",
+		"skipAbsent":      "skip-disconnected",
+		"awaitAbsent":     "wait-for-disconnected",
+		"settle":          "readiness-timeout",
+		"maxConcurrent":   "max-concurrent",
+		"autoRollback":    "auto-rollback",
+		"syncOnConnect":   "sync-on-connect",
+		"substitute":      "substitute",
 	}
 }
 
@@ -82,7 +82,7 @@ func (f *setFlags) replaceGroup(o *cmdutil.Options, c *cobra.Command, name strin
 	if f.dryRun {
 		err = previewGroup(o, c, request)
 	} else {
-		// Without a preview, as on an older bridge, the group is still saved. Saving reports an invalid definition.
+		// Without a preview, the group is still saved. Saving reports an invalid definition.
 		preview, _ := cmdutil.CallWithShortTimeout(c.Context(), o, cmdutil.AdminClient.PreviewGroup,
 			&adminv1.PreviewGroupRequest{Change: request})
 		err = saveGroup(o, c, request, "Saved group "+name+".", preview)
@@ -122,11 +122,6 @@ func (f *setFlags) register(c *cobra.Command) {
 	flags.BoolVar(&d.AutoRollback, "auto-rollback", false, "restore the changed clusters when a rollout stops")
 	flags.BoolVar(&d.SyncOnConnect, "sync-on-connect", false, "sync a cluster once when it joins or reconnects")
 	flags.BoolVar(&d.Substitute, "substitute", false, "replace placeholders such as ((fairlead.account)) in manifests")
-	for _, names := range flagsBySetting() {
-		for _, alias := range names[1:] {
-			cmdutil.AddFlagAlias(c, alias, names[0])
-		}
-	}
 }
 
 // buildRequest returns the request that saves the result of buildDefinition.
@@ -164,11 +159,9 @@ func (f *setFlags) buildDefinition(c *cobra.Command, base groupspec.Definition) 
 		}
 	}
 	d.Name = name
-	for key, names := range flagsBySetting() {
-		for _, flag := range names {
-			if c.Flags().Changed(flag) {
-				reflect.ValueOf(d.Fields()[key]).Elem().Set(reflect.ValueOf(fromFlags.Fields()[key]).Elem())
-			}
+	for key, flag := range flagsBySetting() {
+		if c.Flags().Changed(flag) {
+			reflect.ValueOf(d.Fields()[key]).Elem().Set(reflect.ValueOf(fromFlags.Fields()[key]).Elem())
 		}
 	}
 	return d, nil

@@ -15,8 +15,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// describeSettings returns the settings that differ from their defaults, except those that other output shows. It
-// returns "" for a bridge that does not report them.
+// describeSettings returns the settings that differ from their defaults, except those that other output shows.
 func describeSettings(g *adminv1.Group) string {
 	settings := groupspec.FileSettings(g.GetEffectiveDefinition())
 	for _, key := range []string{"name", "waves", "values", "overrides"} {
@@ -36,8 +35,8 @@ func warnAboutRemovedSettings(c *cobra.Command, previous *adminv1.Group, replace
 	for key := range groupspec.FileSettings(string(encoded)) {
 		delete(removed, key)
 	}
-	for key, flags := range flagsBySetting() {
-		if slices.ContainsFunc(flags, c.Flags().Changed) { // The user has turned the setting off.
+	for key, flag := range flagsBySetting() {
+		if c.Flags().Changed(flag) { // The user has turned the setting off.
 			delete(removed, cmp.Or(groupspec.FileKeys()[key], key))
 		}
 	}

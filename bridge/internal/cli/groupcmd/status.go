@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -133,7 +132,7 @@ func watchRollouts(o *cmdutil.Options, c *cobra.Command, rollouts []*adminv1.Rol
 }
 
 func rolloutCode(r *adminv1.Rollout) reasoncode.Code {
-	return legacy.RolloutCode(r.GetReasonCode(), r.GetReason())
+	return reasoncode.Parse(r.GetReasonCode())
 }
 
 // pollRollout reads a rollout that is known to exist, and retries errors for up to WatchRetryTimeout. It also retries

@@ -136,7 +136,7 @@ func describeSync(l *adminv1.SyncGroupResponse_Lacking, isDryRun bool) (status, 
 		status, result = "missing", "created"
 	case l.GetUnverified():
 		status, result = "unverified", "verified"
-	case l.GetDiffers() || l.GetProblem() == "": // Bridges of release 0.3.0 do not set Differs.
+	case l.GetDiffers():
 		status, result = "different", "updated"
 	default:
 		status = "unknown"

@@ -167,7 +167,7 @@ Cache modes:
 	flags.StringVar(&settings.BridgeExtrasFile, "bridge-extras", "",
 		"file with your env, envFrom, volumeMounts, volumes, and resources for the bridge (default: the installed ones)")
 	flags.StringVar(&settings.HealthFailAfter, "fail-after", "",
-		"how long a cause such as a crash loop may last before a stage fails; 0s means never (default: the installed value, or 5m in a first install)")
+		"how long a cause such as a crash loop may last before a stage fails; 0s means never (default: the installed value, or 5m)")
 	flags.StringVar(&settings.FiatURL, "fiat-url", "", "URL of Fiat (default: detected)")
 	flags.StringVar(&settings.PluginsRootPath, "plugins-root-path", "",
 		"Clouddriver's existing plugin directory (default: detected)")

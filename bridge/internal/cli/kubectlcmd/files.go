@@ -44,7 +44,7 @@ func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := safeyaml.CheckManifests(content); err != nil { // Earlier bridges do not check the limits.
+	if err := safeyaml.CheckManifests(content); err != nil {
 		return nil, fmt.Errorf("standard input: %w", err)
 	}
 	return content, nil

@@ -170,8 +170,7 @@ func fetchSettings(ctx context.Context, o *cmdutil.Options, route cmdutil.Bridge
 	defer o.StartProgress(os.Stderr, "waiting for "+o.DescribeBridge())()
 	var settings sso.Settings
 	err := cmdutil.RequestJSON(ctx, route.ClientWithToken(""), http.MethodGet, route.URL+sso.SettingsPath, &settings)
-	// Older bridges require a token for every path.
-	if code := connect.CodeOf(err); code == connect.CodeUnimplemented || code == connect.CodeUnauthenticated ||
+	if connect.CodeOf(err) == connect.CodeUnimplemented ||
 		err == nil && (settings.ClientID == "" || !sso.IsLoopbackRedirectURL(settings.RedirectURL)) {
 		return settings, fmt.Errorf("the server at %s offers no single sign-on for the CLI; check that it is the "+
 			"bridge's admin address, and ask an operator to set admin.sso.cliClientID. You can also use --token-file",

@@ -90,7 +90,6 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 	flags.DurationVar(&a.monitorPeriod, "soak", 30*time.Second,
 		"how long --apply monitors a wave before starting the next")
 	cmdutil.ApproveVar(flags, &a.approved)
-	cmdutil.AddFlagAlias(adopt, "watch", "soak")
 	adopt.MarkFlagsMutuallyExclusive("apply", "rollback")
 	return adopt
 }
@@ -98,7 +97,7 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 // validate rejects invalid flag values. It also rejects flags that the selected mode would ignore. For example,
 // "--rollback --wave 1" would otherwise roll back all waves.
 func (a *adoptFlags) validate(c *cobra.Command) error {
-	for _, flag := range []string{"wave", "wait", "soak", "watch"} {
+	for _, flag := range []string{"wave", "wait", "soak"} {
 		if c.Flags().Changed(flag) && !a.apply {
 			return cmdutil.UsageErrorf("--%s can be used only with --apply; use --accounts to select accounts", flag)
 		}

@@ -152,7 +152,7 @@ func connectionLabel(a *adminv1.Account) string {
 	return a.GetState()
 }
 
-// monitorWave polls the accounts for the duration of --watch. It returns an error if an account stops being ready or if
+// monitorWave polls the accounts for the duration of --soak. It returns an error if an account stops being ready or if
 // an operation on an account fails.
 func (w *adoptRun) monitorWave(accounts []string, start time.Time) error {
 	for deadline := time.Now().Add(w.monitorPeriod); ; {

@@ -75,9 +75,6 @@ func (m *armoryFlags) applyInBatches(d *migrationClient,
 		if err != nil {
 			return nil, err
 		}
-		if len(response.GetResults()) > len(batch) {
-			return response, nil // A 0.5.0 bridge migrates all accounts at once.
-		}
 		all.Wave = cmp.Or(response.GetWave(), all.GetWave())
 		all.Results = append(all.Results, response.GetResults()...)
 	}

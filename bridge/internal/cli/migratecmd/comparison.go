@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
 	"github.com/fairlead/fairlead/internal/english"
@@ -41,12 +40,6 @@ func (d *migrationClient) compareReadyAccounts(scope *adminv1.MigrationScope,
 		if err != nil {
 			return err
 		}
-		ignoresBatch := len(response.GetSteps()) > len(batch)
-		if ignoresBatch || slices.ContainsFunc(response.GetSteps(), isReadyWithoutComparison) {
-			cmdutil.Warnf(d.cmd, "the bridge is too old to compare accounts with their agents; upgrade it first")
-			return nil
-		}
-
 		replaceSteps(plan, batch, response.GetSteps())
 		compared += len(batch)
 		if len(names) > comparisonBatchSize {
@@ -54,10 +47,6 @@ func (d *migrationClient) compareReadyAccounts(scope *adminv1.MigrationScope,
 		}
 	}
 	return nil
-}
-
-func isReadyWithoutComparison(s *adminv1.MigrationStep) bool {
-	return s.GetVerdict() == "ready" && s.GetComparison() == nil
 }
 
 // replaceSteps replaces the steps of the named accounts. An account without a new step no longer exists.

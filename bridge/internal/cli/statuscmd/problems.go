@@ -14,14 +14,8 @@ import (
 
 // printProblems prints the number of problems, and then one block for each.
 func printProblems(w io.Writer, s *adminv1.GetStatusResponse, now time.Time) {
-	if len(s.GetProblems()) == 0 {
+	if len(s.GetFindings()) == 0 {
 		output.PrintRow(w, "PROBLEMS", "none")
-		return
-	}
-	if len(s.GetFindings()) == 0 { // Bridges of 0.4.0 and earlier send no severity.
-		for _, text := range s.GetProblems() {
-			output.PrintRow(w, "PROBLEM", text)
-		}
 		return
 	}
 

@@ -181,7 +181,5 @@ func revokeTokenCommand(o *cmdutil.Options) *cobra.Command {
 				func(w io.Writer) { fmt.Fprintf(w, "Revoked token %s.\n", args[0]) })
 		},
 	}
-	revoke.Flags().Bool("yes", false, "accepted for compatibility; has no effect")
-	revoke.Flags().Lookup("yes").Hidden = true
 	return revoke
 }

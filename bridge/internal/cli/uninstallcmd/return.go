@@ -38,7 +38,7 @@ func returnAccounts(ctx context.Context, client cmdutil.AdminClient, names []str
 }
 
 // returnAccount returns an account despite a freeze, because an uninstall ends all freezes. The first request approves
-// nothing, because an approval needs the operator role, and bridges of 0.6.0 and earlier do not support "freeze".
+// nothing, because an approval needs the operator role.
 func returnAccount(ctx context.Context, client cmdutil.AdminClient, name string) (*adminv1.ReleaseAccountResponse,
 	error) {
 	response, err := client.ReleaseAccount(ctx, &adminv1.ReleaseAccountRequest{Name: name})

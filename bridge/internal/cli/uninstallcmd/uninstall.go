@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/admin/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/core/config"
@@ -129,14 +130,14 @@ func returnAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) e
 	}
 	var active, inactive []string
 	for _, a := range list.GetAccounts() {
-		// Return only accounts in these states, because Clouddriver has no cached data for other accounts.
-		if !slices.Contains([]string{"connected", "stale", "paused"}, a.GetState()) {
-			if a.GetState() != "refused" && a.GetState() != "released" {
-				inactive = append(inactive, a.GetName())
-			}
-			continue
+		switch accounthealth.StateOf(a) {
+		case accounthealth.StateConnected, accounthealth.StateStale, accounthealth.StatePaused,
+			accounthealth.StateReturning:
+			active = append(active, a.GetName()) // Clouddriver has cached data only for these accounts.
+		case accounthealth.StateRejected, accounthealth.StateReturned: // Fairlead holds nothing of the account.
+		default:
+			inactive = append(inactive, a.GetName())
 		}
-		active = append(active, a.GetName())
 	}
 	failed := returnAccounts(ctx, client, active, isPolling, out)
 	returned := len(active) - len(failed)

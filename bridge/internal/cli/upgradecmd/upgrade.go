@@ -24,7 +24,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Short: "Check whether the installation can be upgraded to this version",
 		Args:  cmdutil.RangeArgs(0, 0),
 		Long: `Check whether the installation can be upgraded to the version of this CLI. The check reports
-pending schema migrations, agents that are too old, settings that are no longer supported, and
+pending schema migrations, components that are too old, settings that are no longer supported, and
 the groups, tokens and accounts that the upgrade affects. It changes nothing, and exits with code 6
 if you must fix something before you upgrade.
 

@@ -70,7 +70,7 @@ func (p *replacementPolicy) set(replaceAfter time.Duration) {
 }
 
 func (p *replacementPolicy) options() accounts.Options {
-	return accounts.Options{RequireMoveApproval: true, PolicyFor: func(string) accounts.Policy {
+	return accounts.Options{PolicyFor: func(string) accounts.Policy {
 		return accounts.Policy{ReplaceAfter: time.Duration(p.replaceAfter.Load())}
 	}}
 }

@@ -91,15 +91,12 @@ func (r *Registry) moveAuditEntry(existing, next *accountEntry, isReplacement bo
 
 // isAwaitingApproval reports whether removing an account could give its name to a rejected agent without approval.
 func (r *Registry) isAwaitingApproval(name string) bool {
-	return r.opts.RequireMoveApproval && r.opts.IsRejected != nil && r.opts.IsRejected(name)
+	return r.opts.IsRejected != nil && r.opts.IsRejected(name)
 }
 
 // EnforcedBinding returns the only cluster that agents may use for an account, and the identifier of the cluster that
-// it may move to. Both are empty if moves need no approval.
+// it may move to.
 func (r *Registry) EnforcedBinding(name string) (bound []string, approved string) {
-	if !r.opts.RequireMoveApproval {
-		return nil, ""
-	}
 	d := r.Declaration(name)
 	return d.GetCluster(), d.GetApprovedCluster()
 }

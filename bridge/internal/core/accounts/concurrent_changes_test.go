@@ -85,7 +85,7 @@ func testContestedNameInRemoval(t *testing.T, d *storetest.DB) {
 
 func testChangesDuringExpiry(t *testing.T, d *storetest.DB) {
 	var afterSelection func()
-	r := newIdleRegistry(t, d, "b", accounts.Options{DisconnectedRetention: time.Hour, RequireMoveApproval: true,
+	r := newIdleRegistry(t, d, "b", accounts.Options{DisconnectedRetention: time.Hour,
 		IsRejected: func(string) bool {
 			runAndClear(&afterSelection)
 			return false

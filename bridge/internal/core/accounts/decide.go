@@ -78,12 +78,11 @@ func (r *Registry) takeSnapshot(req request) *snapshot {
 	name := req.declaration.Name
 	s := &snapshot{identity: r.describeIdentity(req.scope, name), minRevision: r.minRevision(name)}
 	s.name = decision.Name{
-		IsAccountUnknown:     req.isUnverified,
-		IsReserved:           !r.builtIn.IsTentative(store.ReservationKey{Name: name}),
-		UnservableReason:     req.unservableReason,
-		Policy:               r.policyFor(name),
-		RequiresMoveApproval: r.opts.RequireMoveApproval,
-		Liveness:             decision.Liveness{Now: time.Now()},
+		IsAccountUnknown: req.isUnverified,
+		IsReserved:       !r.builtIn.IsTentative(store.ReservationKey{Name: name}),
+		UnservableReason: req.unservableReason,
+		Policy:           r.policyFor(name),
+		Liveness:         decision.Liveness{Now: time.Now()},
 	}
 	if req.dynamicAccounts != nil {
 		s.name.Dynamic, s.dynamicErr = req.dynamicAccounts.Describe(name)
@@ -93,7 +92,7 @@ func (r *Registry) takeSnapshot(req request) *snapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.entry = r.accounts[name]
-	s.name.Account = r.storedAccount(s.entry)
+	s.name.Account = s.entry.toStored()
 	s.name.IsRemoving = r.removalsInProgress[name]
 	_, s.name.IsReturned = r.returnedAt[name]
 	owner := decision.NextOwner(s.name.Account, s.identity)
@@ -125,8 +124,7 @@ func (r *Registry) describeIdentity(scope Scope, name string) decision.Identity 
 		return decision.Identity{}
 	}
 	return decision.Identity{Subject: scope.Subject(), Key: scope.AgentKey(), DenialReason: scope.DenialReason(name),
-		Team: scope.TeamPatterns(), Manager: scope.ManagerPatterns(),
-		IsOlderTeamToken: r.isOlderTeamToken(scope.Subject())}
+		Team: scope.TeamPatterns(), Manager: scope.ManagerPatterns()}
 }
 
 func (r *Registry) findEntry(name string) *accountEntry {
@@ -135,17 +133,12 @@ func (r *Registry) findEntry(name string) *accountEntry {
 	return r.accounts[name]
 }
 
-// storedAccount returns nil if entry is nil.
-func (r *Registry) storedAccount(entry *accountEntry) *decision.Account {
-	if entry == nil {
+// toStored returns nil if the entry is nil.
+func (a *accountEntry) toStored() *decision.Account {
+	if a == nil {
 		return nil
 	}
-	return entry.toStored(r.isOlderTeamToken)
-}
-
-func (a *accountEntry) toStored(isOlderTeamToken func(subject string) bool) *decision.Account {
 	owner := decision.Owner{Text: a.owner}
-	owner.IsOlderTeamToken = isOlderTeamToken(owner.Subject())
 	return &decision.Account{Declaration: a.Declaration, DeclaringAgent: a.DeclaringAgent, Owner: owner, Agent: a.agent}
 }
 

@@ -40,12 +40,12 @@ func testFailedLookups(t *testing.T, d *storetest.DB) {
 
 func testVerdictSettings(t *testing.T, d *storetest.DB) {
 	for _, isEnabled := range []bool{false, true} {
-		r := newIdleRegistry(t, d, "b", accounts.Options{RequireMoveApproval: isEnabled, Polling: isEnabled})
+		r := newIdleRegistry(t, d, "b", accounts.Options{Polling: isEnabled})
 		verdicts, err := r.Declare(t.Context(), testAgent, operatorAgent, nil,
 			[]*linkv1.Account{{Name: "prod", Cluster: clusterNamed("a")}})
 		must.NoError(t, err)
-		if bound := verdicts[0].GetSettings().GetBoundCluster(); slices.Equal(bound, clusterNamed("a")) != isEnabled {
-			t.Errorf("moves need approval: %t, but the agent is bound to %q", isEnabled, bound)
+		if bound := verdicts[0].GetSettings().GetBoundCluster(); !slices.Equal(bound, clusterNamed("a")) {
+			t.Errorf("the agent is bound to %q", bound)
 		}
 		policy := verdicts[0].GetCache()
 		cachesNothing := len(policy.GetKinds()) > 0 && slices.Equal(policy.GetKinds(), policy.GetOmitKinds())

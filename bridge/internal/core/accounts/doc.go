@@ -41,7 +41,7 @@
 // Package session asks the oldest replica to check each later one, and that replica declares the marks of the copies.
 // The registry stores them with the declaration. The agent stores them too, so a database restore does not lose them.
 // Only such a result rejects an agent: a mark that is unknown or missing never does, because it is also what a
-// reinstalled or an older agent declares.
+// reinstalled agent declares.
 //
 // # Rebuilds and expiry
 //

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -139,7 +138,6 @@ func decodeRow(row store.Account) (*accountEntry, error) {
 		if err := lenient.Unmarshal([]byte(row.ClusterInfoJSON), a.Facts); err != nil {
 			return nil, err
 		}
-		legacy.CompleteFacts(a.Facts)
 	}
 	if row.LastSeenAt > 0 {
 		a.LastSeen = time.UnixMilli(row.LastSeenAt)
@@ -148,7 +146,7 @@ func decodeRow(row store.Account) (*accountEntry, error) {
 	return a, nil
 }
 
-// agentBindingJSONKey is an extra JSON key in a stored declaration. Older bridges ignore it.
+// agentBindingJSONKey is an extra JSON key in a stored declaration.
 const agentBindingJSONKey = "@agent"
 
 // decodeAgentBinding returns the binding in a stored declaration.
@@ -161,7 +159,6 @@ func decodeAgentBinding(declaration string) (decision.AgentBinding, error) {
 }
 
 // ownerJSONKey is an extra JSON key in a stored declaration. It holds the identity that first declared the account.
-// Older bridges ignore it.
 const ownerJSONKey = "@broughtBy"
 
 // encodeDeclaration returns the JSON to store for an entry's declaration, owner and agent binding.

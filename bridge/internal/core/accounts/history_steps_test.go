@@ -28,9 +28,6 @@ const (
 	stepsInHistory = 24
 )
 
-// olderTeamAgent has a token that a team created before tokens recorded that.
-var olderTeamAgent = sharedTokenAgent{prefixScope: prefixScope{"sh"}}
-
 // history is one random sequence of changes and declarations.
 type history struct {
 	*world
@@ -71,15 +68,14 @@ func newHistory(w *world, seed uint64) *history {
 	h := &history{world: w, random: rand.New(rand.NewPCG(seed, 0))}
 	limits := rarely(h, decision.Limits{}, decision.Limits{MaxAccounts: 1}, decision.Limits{MaxAccountsPerIdentity: 1},
 		decision.Limits{MaxBytes: 40}, decision.Limits{MaxBytesPerIdentity: 40})
-	requireMoveApproval := pick(h, true, false)
-	w.reset(requireMoveApproval, limits)
-	h.record("limits %v, moves need approval: %t", limits, requireMoveApproval)
+	w.reset(limits)
+	h.record("limits %v", limits)
 
-	olderTeamToken := sharedTokenAgent{prefixScope: prefixScope{"s"}, team: teamAgent.team}
+	widerTeamAgent := sharedTokenAgent{prefixScope: prefixScope{"s"}, team: teamAgent.team}
 	otherOperator := sharedTokenAgent{prefixScope: prefixScope{"", "other"}}
 	for i := range 3 {
 		scope := pick(h, operatorAgent, operatorAgent, operatorAgent, otherOperator, managerAgent, teamAgent,
-			olderTeamAgent, olderTeamToken)
+			widerTeamAgent)
 		scope.key = identity.AgentKey{ID: rarely(h, pick(h, "key-1", "key-2"), ""),
 			VerifiedAt: time.Now().Add(-24 * time.Hour)}
 		agent := &linkv1.Agent{Name: fmt.Sprint("agent-", i), Instance: fmt.Sprint(i), Zone: rarely(h, "", "eu")}

@@ -52,7 +52,7 @@ func newWorld(t *testing.T) *world {
 }
 
 // reset starts a new installation.
-func (w *world) reset(requireMoveApproval bool, limits decision.Limits) {
+func (w *world) reset(limits decision.Limits) {
 	for _, table := range []string{"fairlead_account", "fairlead_claim", "fairlead_release", "fairlead_dynamic",
 		"fairlead_builtin", "fairlead_pause", "fairlead_change", "kubesvc_accounts"} {
 		w.db.Exec(w.t, "DELETE FROM "+table)
@@ -65,14 +65,13 @@ func (w *world) reset(requireMoveApproval bool, limits decision.Limits) {
 	w.registry = accounts.New(accounts.Options{
 		Store: w.store, Directory: w.sessions, Cache: &fakeCache{}, Log: slog.New(slog.DiscardHandler),
 		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters",
-		RequireMoveApproval: requireMoveApproval, Limits: limits,
-		PolicyFor:        func(string) accounts.Policy { return accounts.Policy{ReplaceAfter: w.replaceAfter} },
-		IsPluginActive:   func() bool { return w.isPluginActive },
-		IsOlderTeamToken: func(subject string) bool { return subject == olderTeamAgent.Subject() },
-		GroupNames:       func() []string { return nil },
-		CachedGroups:     func() []groupspec.Spec { return w.groups },
-		LoadGroups:       func(context.Context) ([]groupspec.Spec, error) { return w.groups, nil },
-		FindGroup:        w.findGroup,
+		Limits:         limits,
+		PolicyFor:      func(string) accounts.Policy { return accounts.Policy{ReplaceAfter: w.replaceAfter} },
+		IsPluginActive: func() bool { return w.isPluginActive },
+		GroupNames:     func() []string { return nil },
+		CachedGroups:   func() []groupspec.Spec { return w.groups },
+		LoadGroups:     func(context.Context) ([]groupspec.Spec, error) { return w.groups, nil },
+		FindGroup:      w.findGroup,
 	})
 	w.poll()
 	w.loadDynamicAccounts()

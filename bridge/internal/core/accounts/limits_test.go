@@ -71,7 +71,7 @@ func TestLimits_RejectOnlyAdditionalAccounts(t *testing.T) {
 			}
 		}
 	}
-	if counted["accounts.maximumOfIdentity"] != 1 || counted["accounts.maximum"] != 1 ||
+	if counted["accounts.maximumPerIdentity"] != 1 || counted["accounts.maximum"] != 1 ||
 		counted["accounts.maximumBytes"] != 0 {
 		t.Errorf("counted: %v", counted)
 	}

@@ -71,8 +71,6 @@ type Options struct {
 	DrainPeriod time.Duration
 	// IsSealed reports whether Clouddriver's stored account lacks its kubeconfig, and so cannot load. It may be nil.
 	IsSealed func(ctx context.Context, name string) (bool, error)
-	// RequireMoveApproval rejects new credentials for another cluster until AllowClusterMove is called.
-	RequireMoveApproval bool
 	// IsRejected reports whether any bridge rejects a connected agent's declaration of an account. It may be nil.
 	IsRejected func(account string) bool
 	// BridgeName identifies this bridge in audit entries.
@@ -96,9 +94,6 @@ type Options struct {
 	LoadGroups func(ctx context.Context) ([]groupspec.Spec, error)
 	// CachedGroups is like LoadGroups, but reads only memory. It may be nil.
 	CachedGroups func() []groupspec.Spec
-	// IsOlderTeamToken reports whether an identity is a token that a team created before tokens recorded that. Its
-	// accounts are the team's. The function must not block, and may be nil.
-	IsOlderTeamToken func(subject string) bool
 	// PolicyFor returns the configured policy for an account. It may be nil.
 	PolicyFor func(account string) Policy
 	// Metrics registers the registry's metrics. It may be nil.

@@ -44,7 +44,6 @@ func TestRegistry_WithDatabase(t *testing.T) {
 		"a manager cannot change a foreign member":        testServedForeignMember,
 		"a manager keeps only its current assignments":    testServedAssignments,
 		"a manager loses an account to an operator":       testManagerOwnership,
-		"tokens of older teams count as teams":            testOlderTeamTokens,
 		"hides other accounts from a team":                testTeamCaseConflict,
 		"accepts nothing that it cannot check":            testFailedLookups,
 		"sends its settings with the verdict":             testVerdictSettings,

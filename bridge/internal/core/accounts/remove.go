@@ -170,7 +170,7 @@ func (r *Registry) CheckAgentRemoval(ctx context.Context, name string, key ident
 	if err := r.pollAfter(ctx, time.Now()); err != nil { // Another bridge may have just replaced the agent.
 		return "", err
 	}
-	stored := r.storedAccount(r.findEntry(name))
+	stored := r.findEntry(name).toStored()
 	if stored == nil || stored.BelongsTo(key) {
 		return "", nil
 	}

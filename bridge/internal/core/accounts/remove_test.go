@@ -24,7 +24,6 @@ func testExpiryKeepsSharedNames(t *testing.T, f *returnFixture) {
 	groups := map[string]string{}
 	r := newIdleRegistry(t, f.DB, "b", accounts.Options{
 		DisconnectedRetention: time.Hour,
-		RequireMoveApproval:   true,
 		IsRejected:            func(name string) bool { return name == "awaited" },
 		FindGroup:             func(_ context.Context, name string) (string, error) { return groups[name], nil },
 	})

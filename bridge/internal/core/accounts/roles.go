@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
-	"github.com/fairlead/fairlead/bridge/internal/core/store"
 )
 
 // This file applies the limits of managers and teams to requests that declare no account. Package decision has the
@@ -25,7 +24,7 @@ func (r *Registry) CheckAssignment(ctx context.Context, scope Scope, c decision.
 	if len(scope.ManagerPatterns()) == 0 {
 		return "", nil
 	}
-	stored := r.storedAccount(r.findEntry(c.Name))
+	stored := r.findEntry(c.Name).toStored()
 	if !decision.IsNewToManagers(stored, r.describeIdentity(scope, c.Name)) {
 		// A static declaration, or one from another zone, may have been accepted because no group selected it.
 		if d := stored.Declaration; d.GetDynamic() != 0 && d.GetZone() == c.Zone {
@@ -40,15 +39,5 @@ func (r *Registry) CheckAssignment(ctx context.Context, scope Scope, c decision.
 
 // CheckTeamTakeover returns the reason why a team must not remove an account, or "".
 func (r *Registry) CheckTeamTakeover(name string) string {
-	return decision.TeamTakeoverReason(r.storedAccount(r.findEntry(name)))
-}
-
-// IsProtectedFromTeams reports whether CheckTeamTakeover rejects a stored account. See Options.IsOlderTeamToken.
-func IsProtectedFromTeams(row store.Account, isOlderTeamToken func(subject string) bool) bool {
-	entry, err := decodeRow(row)
-	return err != nil || decision.TeamTakeoverReason(entry.toStored(isOlderTeamToken)) != ""
-}
-
-func (r *Registry) isOlderTeamToken(subject string) bool {
-	return r.opts.IsOlderTeamToken != nil && r.opts.IsOlderTeamToken(subject)
+	return decision.TeamTakeoverReason(r.findEntry(name).toStored())
 }

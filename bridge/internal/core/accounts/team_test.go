@@ -1,7 +1,6 @@
 package accounts_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -13,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts/decision"
-	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -50,7 +48,6 @@ func testRoleLimits(t *testing.T, d *storetest.DB) {
 	plain, dynamic := &linkv1.Account{}, &linkv1.Account{Dynamic: 1}
 	limited, foreign := &linkv1.Account{Namespaces: []string{"web"}}, &linkv1.Account{Labels: groupLabel("foreign")}
 	limitedForeign := &linkv1.Account{Labels: foreign.GetLabels(), Namespaces: limited.GetNamespaces()}
-	olderTeamAgent := sharedTokenAgent{prefixScope: prefixScope{""}, team: teamAgent.team}
 	type step struct {
 		agent       sharedTokenAgent
 		declaration *linkv1.Account
@@ -66,7 +63,6 @@ func testRoleLimits(t *testing.T, d *storetest.DB) {
 			isAccepted: true},
 		"join foreign group":   {steps: []step{{managerAgent, foreign}}},
 		"join mixed group":     {steps: []step{{managerAgent, &linkv1.Account{Labels: groupLabel("mixed")}}}},
-		"older team token":     {steps: []step{{olderTeamAgent, foreign}}},
 		"relabel":              {steps: []step{{managerAgent, plain}, {managerAgent, foreign}}},
 		"leave foreign group":  {steps: []step{{operatorAgent, foreign}, {managerAgent, plain}}},
 		"serve foreign member": {steps: []step{{operatorAgent, foreign}, {managerAgent, foreign}}},
@@ -149,55 +145,11 @@ func testForeignGroupMember(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func testOlderTeamTokens(t *testing.T, d *storetest.DB) {
-	older := prefixScope{"shop-"}
-	r := newIdleRegistry(t, d, "b", accounts.Options{
-		IsOlderTeamToken: func(subject string) bool { return subject == older.Subject() },
-		LoadGroups:       func(context.Context) ([]groupspec.Spec, error) { return nil, nil },
-	})
-	for name, c := range map[string]struct {
-		agents      []accounts.Scope
-		isProtected bool
-	}{
-		"shop-older":          {agents: []accounts.Scope{older}},
-		"shop-older-team":     {agents: []accounts.Scope{older, teamAgent}},
-		"shop-older-operator": {agents: []accounts.Scope{older, operatorAgent}, isProtected: true},
-		"shop-operator-older": {agents: []accounts.Scope{operatorAgent, older}, isProtected: true},
-		"shop-manager-older":  {agents: []accounts.Scope{managerAgent, older}, isProtected: true},
-	} {
-		for _, agent := range c.agents {
-			mustDeclare(t, r, agent, &linkv1.Account{Name: name, Namespaces: []string{"web"}})
-		}
-		if reason := r.CheckTeamTakeover(name); (reason != "") != c.isProtected {
-			t.Errorf("%s: got %q, want protected: %t", name, reason, c.isProtected)
-		}
-	}
-}
-
 func testTeamCaseConflict(t *testing.T, d *storetest.DB) {
 	r := startRegistryWithGroups(t, d)
 	declare(t, r, operatorAgent, "SHOP-a", "shop-B")
 	reasons := declare(t, r, teamAgent, "shop-a", "shop-b")
 	if reasons[0] == "" || strings.Contains(reasons[0], "SHOP-a") || !strings.Contains(reasons[1], "shop-B") {
 		t.Errorf("got %q, want rejections that name only the account in the agent's scope", reasons)
-	}
-}
-
-func TestIsProtectedFromTeams_ProtectsLimitedAndUndecodableRows(t *testing.T) {
-	for _, c := range []struct {
-		declaration, facts string
-		want               bool
-	}{
-		{want: false},
-		{declaration: `{"namespaces":["web"]}`, want: true},
-		{declaration: `{"namespaces":["web"],"dynamic":1}`, want: false},
-		{declaration: `{"namespaces":7}`, want: true},
-		{declaration: `{"@agent":7}`, want: true},
-		{facts: `{"namespaces":7}`, want: true},
-	} {
-		row := store.Account{Name: "a", DeclarationJSON: cmp.Or(c.declaration, "{}"), ClusterInfoJSON: c.facts}
-		if accounts.IsProtectedFromTeams(row, func(string) bool { return false }) != c.want {
-			t.Errorf("%+v: got %t", c, !c.want)
-		}
 	}
 }

@@ -28,8 +28,8 @@ func (w *Writer) runBackfill(ctx context.Context) {
 	}
 }
 
-// Backfill prepares the cache for the plugin's fast reads. It indexes the rows that agent accounts have kept from an
-// older bridge or from the built-in provider. Reads are correct without it, but slower.
+// Backfill prepares the cache for the plugin's fast reads. It indexes the rows that agent accounts have kept from
+// before they moved or were upgraded. Reads are correct without it, but slower.
 func (w *Writer) Backfill(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()

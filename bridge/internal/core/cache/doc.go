@@ -28,5 +28,5 @@
 //
 // Revisions are random values for a namespace or an application of an account (revision.go). A revision for each
 // workload would save the plugin a comparison of hashes. But every write would pay for it, whether or not anybody has
-// the application open, and older plugins would still need the namespace's revision.
+// the application open.
 package cache

@@ -41,9 +41,8 @@ const (
 
 // AccountLimits limits an agent's requests to an account's API server. Zero selects the agent's default.
 type AccountLimits struct {
-	// These fields limit the requests that operations make. RequestsAtOnce and OperationsAtOnce are the maximum numbers
-	// of concurrent requests and operations.
-	RequestsPerSecond, RequestBurst, RequestsAtOnce, OperationsAtOnce uint32
+	// These fields limit the requests that operations make, and how many operations run at the same time.
+	RequestsPerSecond, RequestBurst, MaxConcurrentRequests, MaxConcurrentOperations uint32
 	// These fields limit the list and watch requests for caching.
 	InventoryRequestsPerSecond, InventoryRequestBurst uint32
 }
@@ -157,8 +156,8 @@ func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {
 	r.decodeMapping(n, path, fieldDecoders{
 		"requestsPerSecond":          number(100_000, &l.RequestsPerSecond),
 		"requestBurst":               number(100_000, &l.RequestBurst),
-		"maxConcurrentRequests":      number(10_000, &l.RequestsAtOnce),
-		"maxConcurrentOperations":    number(10_000, &l.OperationsAtOnce),
+		"maxConcurrentRequests":      number(10_000, &l.MaxConcurrentRequests),
+		"maxConcurrentOperations":    number(10_000, &l.MaxConcurrentOperations),
 		"inventoryRequestsPerSecond": number(100_000, &l.InventoryRequestsPerSecond),
 		"inventoryRequestBurst":      number(100_000, &l.InventoryRequestBurst),
 	})

@@ -22,8 +22,8 @@ accounts:
 	want := config.AccountPolicy{
 		Accounts: []string{"prod-*"},
 		LogLevel: "debug",
-		Limits: config.AccountLimits{RequestsPerSecond: 100, RequestBurst: 7, RequestsAtOnce: 20,
-			OperationsAtOnce: 8, InventoryRequestsPerSecond: 3, InventoryRequestBurst: 4},
+		Limits: config.AccountLimits{RequestsPerSecond: 100, RequestBurst: 7, MaxConcurrentRequests: 20,
+			MaxConcurrentOperations: 8, InventoryRequestsPerSecond: 3, InventoryRequestBurst: 4},
 	}
 	if got := c.Accounts.Policies.Of("prod-eu", glob.Match); got == nil || !reflect.DeepEqual(*got, want) {
 		t.Errorf("%+v", got)
@@ -31,7 +31,7 @@ accounts:
 	if got := c.Accounts.Policies.Of(
 		"test",
 		glob.Match,
-	); got == nil || got.Limits.OperationsAtOnce != 2 ||
+	); got == nil || got.Limits.MaxConcurrentOperations != 2 ||
 		got.LogLevel != "" {
 		t.Errorf("%+v", got)
 	}

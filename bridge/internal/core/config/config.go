@@ -2,8 +2,7 @@
 //
 // Every key is defined once, in the table in keys.go, from which the documentation is generated. Unknown keys are
 // rejected. Each key has an environment variable that overrides the file: FAIRLEAD_ followed by the key's path in
-// uppercase. For example, database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE. The earlier names of renamed keys
-// are in aliases.go.
+// uppercase. For example, database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE.
 package config
 
 import (
@@ -22,10 +21,10 @@ import (
 type Config struct {
 	// File is the path of the configuration file. It is empty if only the environment was read.
 	File string
-	// Notes has a message for each removed key that the file uses, and for each partly ignored value.
+	// Notes has a message for each partly ignored value.
 	Notes []string
 	// FailAfterOverridden is true if the environment overrides the file's health.failAfter. That is easy to miss,
-	// because "fairlead install" sets the variable by default.
+	// because "fairlead install --fail-after" sets the variable.
 	FailAfterOverridden bool
 	// IsSidecar is true if the bridge runs in Clouddriver's pod: it runs in Kubernetes, and shares a secret file with
 	// the plugin.
@@ -55,15 +54,15 @@ type Agents struct {
 	// Registry is the registry that hosts the agent image and chart. ImagePullSecret names the Secret that agents pull
 	// the image with.
 	Registry, ImagePullSecret string
-	// Own is an address at which agents reach this specific bridge, as opposed to any bridge behind a load balancer.
-	Own       string
-	Plaintext bool
+	// DirectAddress reaches this specific bridge, as opposed to any bridge behind a load balancer.
+	DirectAddress string
+	Plaintext     bool
 	// Heartbeat is the heartbeat interval. MaximumAge is the session age (±20%) at which an agent reconnects; 0 means
 	// never.
 	Heartbeat, MaximumAge time.Duration
-	// MaximumSessions limits the sessions of this bridge, and MaximumSessionsOfIdentity limits those of one identity.
+	// MaximumSessions limits the sessions of this bridge, and MaximumSessionsPerIdentity limits those of one identity.
 	// Zero means no limit.
-	MaximumSessions, MaximumSessionsOfIdentity int
+	MaximumSessions, MaximumSessionsPerIdentity int
 	// Proxied is true if a proxy between the agents and the bridge may terminate TLS. The agent and the bridge then
 	// authenticate each other inside the gRPC stream instead of in the TLS handshake.
 	Proxied  bool
@@ -93,9 +92,9 @@ type Plugin struct {
 	SecretFile string
 	// MutualTLS is true if the plugin connects over the network and authenticates with a client certificate instead of
 	// the secret.
-	MutualTLS bool
-	TLS       PluginTLS
-	Outlive   time.Duration
+	MutualTLS       bool
+	TLS             PluginTLS
+	ShutdownTimeout time.Duration
 }
 
 // PluginTLS holds the settings for Plugin.MutualTLS. If no files are set, the built-in CA issues the certificates for
@@ -131,8 +130,8 @@ type Admin struct {
 // Metrics configures the endpoint that Prometheus scrapes.
 type Metrics struct {
 	Address string
-	// Agents is how often agents send their metrics. Zero disables forwarding.
-	Agents time.Duration
+	// AgentInterval is how often agents send their metrics. Zero disables forwarding.
+	AgentInterval time.Duration
 	// SummarizeAgents exports a few series for each agent, and totals for the others.
 	SummarizeAgents bool
 }
@@ -171,18 +170,13 @@ type Accounts struct {
 	Policies AccountPolicies
 	// Groups are accounts that each deploy to several member accounts.
 	Groups Groups
-	// GroupBrake is the circuit breaker threshold, as a percentage of the recently changed accounts. Group deployments
-	// are blocked while the share of those accounts whose last change failed exceeds the threshold. Zero disables the
-	// circuit breaker.
-	GroupBrake int
+	// CircuitBreakerPercent blocks group deployments while the last change has failed on a larger share of the recently
+	// changed accounts. Zero disables the circuit breaker.
+	CircuitBreakerPercent int
 	// Maximum and MaximumBytes limit the number and total size of account declarations in the installation.
-	// MaximumOfIdentity and MaximumBytesOfIdentity are the same limits for each agent identity. Zero means no limit.
-	Maximum, MaximumBytes                     int
-	MaximumOfIdentity, MaximumBytesOfIdentity int
-	// RequireMoveApproval keeps an account from moving to another cluster until an operator allows it.
-	RequireMoveApproval bool
-	// RequireNamedOwners rejects groups that agents of an unnamed owner can join by label or zone.
-	RequireNamedOwners bool
+	// MaximumPerIdentity and MaximumBytesPerIdentity are the same limits for each agent identity. Zero means no limit.
+	Maximum, MaximumBytes                       int
+	MaximumPerIdentity, MaximumBytesPerIdentity int
 	// RemoveAfter is how long an account may be disconnected before it is removed. Zero means never.
 	RemoveAfter time.Duration
 	Dynamic     Dynamic
@@ -217,9 +211,9 @@ type Fiat struct{ URL string }
 type Operations struct {
 	// Mode is how operations are assigned to an account's agents: failover or distributed.
 	Mode string
-	// AbsentWait is how long after it has disconnected an agent is expected back.
-	AbsentWait time.Duration
-	Retention  time.Duration
+	// AgentWaitTimeout is how long after it has disconnected an agent is expected back.
+	AgentWaitTimeout time.Duration
+	Retention        time.Duration
 }
 
 // Log configures logging.
@@ -227,6 +221,9 @@ type Log struct {
 	Level  string
 	Format string
 }
+
+// sidecarShutdownTimeout is a sidecar's default for plugin.shutdownTimeout. Spinnaker gives Clouddriver 720 seconds.
+const sidecarShutdownTimeout = 11 * time.Minute
 
 // FileVariable is the environment variable that specifies the configuration file if no argument does.
 const FileVariable = "FAIRLEAD_CONFIG"
@@ -332,25 +329,27 @@ func parsePartial(file string, content []byte, lookupEnv func(string) (string, b
 	}
 	for i := range keys {
 		k := &keys[i]
-		variable, value, err := k.findVariable(lookupEnv)
-		if err != nil {
-			problems = append(problems, err)
-		}
-		if variable == "" {
+		variable := k.Environment()
+		value, isSet := lookupEnv(variable)
+		if !isSet {
 			continue
 		}
 		if err := k.setFromVariable(c, variable, value); err != nil {
 			problems = append(problems, err)
 			continue
 		}
-		sources[k.Path] = valueSource{location: variable}
+		sources[k.Path] = valueSource(variable)
 	}
 	apiServerHost, _ := lookupEnv("KUBERNETES_SERVICE_HOST") // The kubelet sets this variable in every container.
 	c.IsSidecar = apiServerHost != "" && c.Plugin.SecretFile != "" && !c.Plugin.MutualTLS
+	if _, isSet := sources["plugin.shutdownTimeout"]; c.IsSidecar && !isSet {
+		c.Plugin.ShutdownTimeout = sidecarShutdownTimeout
+	}
 	if syntaxErr != nil {
 		return c, errors.Join(problems...)
 	}
 
+	_, c.Health.IsFailAfterSet = sources[failAfterPath]
 	_, c.Cache.IsCheckIntervalSet = sources["cache.checkInterval"]
 	for _, field := range []*string{&c.Log.Level, &c.Log.Format, &c.Operations.Mode} {
 		*field = strings.ToLower(*field)

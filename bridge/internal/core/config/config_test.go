@@ -58,7 +58,7 @@ func TestParse_AppliesDefaultsAndFileValues(t *testing.T) {
 	host, _ := os.Hostname()
 	if c.Name != host || c.Agents.Address != ":9091" || c.Plugin.Address != "127.0.0.1:9092" ||
 		c.Admin.Address != "127.0.0.1:8082" || c.Metrics.Address != ":8008" ||
-		c.Operations.AbsentWait != 5*time.Minute || c.Log.Level != "info" || c.Agents.Plaintext ||
+		c.Operations.AgentWaitTimeout != 5*time.Minute || c.Log.Level != "info" || c.Agents.Plaintext ||
 		c.Cache.MaximumBodyBytes != 3<<20 {
 		t.Errorf("%+v", c)
 	}
@@ -75,7 +75,7 @@ metrics: {address: ""}
 	}
 	if c.Name != "one" || !c.Agents.Plaintext ||
 		!slices.Equal(c.Agents.TLSNames, []string{"bridge.example.com", "10.0.0.1"}) ||
-		c.Operations.AbsentWait != time.Minute || c.Metrics.Address != "" {
+		c.Operations.AgentWaitTimeout != time.Minute || c.Metrics.Address != "" {
 		t.Errorf("%+v", c)
 	}
 }
@@ -227,7 +227,7 @@ func TestLoad_AllowsMissingFileFromEnvironment(t *testing.T) {
 
 // TestKeys_CoverEveryField verifies that exactly one key sets each field of Config.
 func TestKeys_CoverEveryField(t *testing.T) {
-	fields := -5 // File, Notes, FailAfterOverridden, IsSidecar and IsCheckIntervalSet are not settings
+	fields := -6 // File, Notes, FailAfterOverridden, IsSidecar, IsCheckIntervalSet and IsFailAfterSet are not settings
 	var count func(reflect.Type)
 	count = func(t reflect.Type) {
 		for i := range t.NumField() {
@@ -266,6 +266,9 @@ func TestKeys_CoverEveryField(t *testing.T) {
 		value, known := values[k.Kind()]
 		if !known {
 			t.Errorf("%s: kind %q", k.Path, k.Kind())
+		}
+		if value == k.Default {
+			value = "false"
 		}
 		changed := changedField(base, k, value)
 		if other := seen[changed]; changed == "" || other != "" {

@@ -22,16 +22,14 @@ type decoder struct {
 	sources  valueSources
 	// omittedPrefix is left out of the paths in problems.
 	omittedPrefix string
-	// earlierName is the name of the key that is being decoded, if the key has been renamed since.
-	earlierName string
 	// mistypedPaths lists the settings whose values have the wrong type. Further problems of such a setting would
 	// describe its zero value, so they are omitted.
 	mistypedPaths []string
 }
 
-// sourceOf returns the source of a node of the key that is being decoded.
+// sourceOf returns the position of a node in the file.
 func (r *decoder) sourceOf(node *yaml.Node) valueSource {
-	return valueSource{location: fmt.Sprintf("%s:%d", r.file, node.Line), earlierName: r.earlierName}
+	return valueSource(fmt.Sprintf("%s:%d", r.file, node.Line))
 }
 
 // maxProblems limits the reported problems, because a few bytes of input can cause a long message.
@@ -45,8 +43,8 @@ func (r *decoder) addProblem(node *yaml.Node, path, format string, args ...any) 
 		Field: strings.TrimPrefix(path, r.omittedPrefix), Description: fmt.Sprintf(format, args...)}))
 }
 
-// forEachKey calls visit for each key of a YAML mapping. It passes the key's full path, with the current name of a
-// renamed key, and normalized by canonicalize. It skips a key that repeats a setting.
+// forEachKey calls visit for each key of a YAML mapping. It passes the key's full path, normalized by
+// canonicalize. It skips a key that repeats a setting.
 func (r *decoder) forEachKey(
 	n *yaml.Node, path string, canonicalize func(path string) string, visit func(name, value *yaml.Node, path string),
 ) {
@@ -54,42 +52,20 @@ func (r *decoder) forEachKey(
 		r.addProblem(n, cmp.Or(path, "top level"), "expected a mapping")
 		return
 	}
-	pathOf := func(name string) string {
-		return canonicalize(strings.TrimPrefix(path+"."+currentName(path, name), "."))
-	}
+	pathOf := func(name string) string { return canonicalize(strings.TrimPrefix(path+"."+name, ".")) }
 	keys, invalidMerge := yamltree.MappingEntries(n, func(name string) string { return strings.ToLower(pathOf(name)) })
 	if invalidMerge != nil {
 		r.addProblem(invalidMerge, cmp.Or(path, "top level"), "expected a mapping after <<")
 	}
-	seen := map[string]yamltree.MappingEntry{}
+	seen := map[string]bool{}
 	for _, k := range keys {
 		fullPath := pathOf(k.Key.Value)
-		first, isRepeated := seen[fullPath]
-		switch {
-		case isRepeated && strings.EqualFold(first.Key.Value, k.Key.Value):
+		if seen[fullPath] {
 			r.addProblem(k.Key, fullPath, "duplicate setting; remove one of the entries")
-		case isRepeated && !yamltree.IsNull(first.Value):
-			r.checkSameValue(first, k, fullPath)
-		default:
-			seen[fullPath] = k
-			if currentName(path, k.Key.Value) != k.Key.Value {
-				r.earlierName = k.Key.Value
-			}
-			visit(k.Key, k.Value, fullPath)
-			r.earlierName = ""
+			continue
 		}
-	}
-}
-
-// checkSameValue records a problem if the second name of a renamed setting has another value than the first. Every
-// renamed setting is a scalar. A null value counts as unset.
-func (r *decoder) checkSameValue(first, second yamltree.MappingEntry, path string) {
-	if yamltree.IsNull(second.Value) {
-		return
-	}
-	if first.Value.Kind != second.Value.Kind || !isSameValue(path, first.Value.Value, second.Value.Value) {
-		r.addProblem(second.Key, path, "%s",
-			describeConflict(first.Key.Value, first.Value.Value, second.Key.Value, second.Value.Value))
+		seen[fullPath] = true
+		visit(k.Key, k.Value, fullPath)
 	}
 }
 
@@ -131,18 +107,8 @@ func (r *decoder) decoderFor(want string, into any) fieldDecoder {
 
 // decodeMapping passes each value of a mapping to its decoder in fields, and reports unknown keys.
 func (r *decoder) decodeMapping(n *yaml.Node, path string, fields fieldDecoders) {
-	r.decodeMappingWithAliases(n, path, fields, nil)
-}
-
-// decodeMappingWithAliases is like decodeMapping. names maps further accepted names to the keys of fields.
-func (r *decoder) decodeMappingWithAliases(n *yaml.Node, path string, fields fieldDecoders, names map[string]string) {
 	validKeys := slices.Sorted(maps.Keys(fields))
 	canonicalize := func(fullPath string) string {
-		for name, key := range names {
-			if strings.EqualFold(path+"."+name, fullPath) {
-				return path + "." + key
-			}
-		}
 		for _, key := range validKeys {
 			if strings.EqualFold(path+"."+key, fullPath) {
 				return path + "." + key

@@ -86,8 +86,7 @@ func TestDocs_ListEveryKey(t *testing.T) {
 	page.WriteString("# Bridge configuration\n\nStart the bridge with `fairlead-bridge --config fairlead-bridge.yml`. " +
 		"To validate the file without starting the bridge, run `fairlead-bridge config check --config fairlead-bridge.yml`. " +
 		"Every setting has an environment variable that overrides the file. Unknown settings are rejected. " +
-		"An unknown variable is ignored, with a warning if its name is close to a known one. " +
-		"[Earlier names](compatibility.md#renamed-bridge-settings) keep working.\n\n" +
+		"An unknown variable is ignored, with a warning if its name is close to a known one.\n\n" +
 		"| Setting | Environment variable | Default | Description |\n|---|---|---|---|\n")
 	for _, k := range Keys() {
 		value := k.Default

@@ -32,11 +32,10 @@ func (r *decoder) decodeSection(n *yaml.Node, path string) {
 	}
 	r.forEachKey(n, strings.TrimSuffix(path, "."), canonicalPath, func(name, value *yaml.Node, fullPath string) {
 		switch {
-		case isSection(fullPath + "."), isDeprecatedSection(fullPath + "."):
+		case isSection(fullPath + "."):
 			r.decodeSection(value, fullPath+".")
 		case findKey(fullPath) != nil:
 			r.decodeSetting(findKey(fullPath), value)
-		case r.noteRemovedKey(name, fullPath):
 		default:
 			r.addProblem(name, yamltree.KeyForMessage(fullPath), "unknown setting%s", suggestKey(fullPath))
 		}

@@ -14,10 +14,10 @@ accounts: ["shop-*"]
 except: [shop-test]
 zones: [eu]
 labels: {env: prod}
-maximumFailures: 2
-skipAbsent: true
-awaitAbsent: 90s
-settle: 10m
+maxFailures: 2
+skipDisconnected: true
+waitForDisconnected: 90s
+readinessTimeout: 10m
 substitute: true
 values: {replicas: 2, id: 9007199254740993, tag: "1.10", debug: false, day: 2026-01-02, text: "é😀 \"\\"}
 overrides:
@@ -67,8 +67,8 @@ func TestDecodeGroupFile_ReadsEverySetting(t *testing.T) {
 
 func TestParseGroup_RestoresStoredDefinition(t *testing.T) {
 	const minimal = "name: shops\naccounts: [a]\n"
-	for _, file := range []string{completeGroupFile, minimal, minimal + "waves: []", minimal + "settle: 3m",
-		minimal + "settle: 0s", minimal + "waves: [{size: 1, soak: 0s}, 10%]"} {
+	for _, file := range []string{completeGroupFile, minimal, minimal + "waves: []", minimal + "readinessTimeout: 3m",
+		minimal + "readinessTimeout: 0s", minimal + "waves: [{size: 1, soak: 0s}, 10%]"} {
 		want, err := DecodeGroupFile("shops.yaml", []byte(file))
 		if err != nil {
 			t.Fatal(err)

@@ -29,8 +29,8 @@ func (list *Groups) decode(r *decoder, n *yaml.Node, path string) {
 	*list = specs
 }
 
-// decodeGroup decodes the settings of one group and applies the defaults. names maps a stored key to its preferred
-// name. It must be nil for a definition that is stored as written, because older bridges know only the stored keys.
+// decodeGroup decodes the settings of one group and applies the defaults. names maps a stored key to its name in a
+// file. It is nil for an encoded definition, which has the stored keys.
 func (r *decoder) decodeGroup(n *yaml.Node, path string, names map[string]string) groupspec.Spec {
 	g := groupspec.Default()
 	fields := fieldDecoders{}
@@ -40,7 +40,7 @@ func (r *decoder) decodeGroup(n *yaml.Node, path string, names map[string]string
 			g.MarkSet(key)
 		}
 	}
-	r.decodeMappingWithAliases(n, path, fields, names)
+	r.decodeMapping(n, path, fields)
 	return g
 }
 

@@ -30,8 +30,8 @@ func loadGroups(t *testing.T, groups string) ([]groupspec.Spec, error) {
 
 func TestLoad_ReadsGroups(t *testing.T) {
 	got, err := loadGroups(t, `  - {name: all, accounts: ["*"]}
-  - {name: eu, accounts: [eu-*], except: [eu-test], waves: [2, 25%, all], maximumFailures: 3,
-     skipAbsent: true, awaitAbsent: 2m, settle: 1m, zones: [eu-*], labels: {env: prod}}
+  - {name: eu, accounts: [eu-*], except: [eu-test], waves: [2, 25%, all], maxFailures: 3,
+     skipDisconnected: true, waitForDisconnected: 2m, readinessTimeout: 1m, zones: [eu-*], labels: {env: prod}}
 `)
 	want := []groupspec.Spec{
 		{Name: "all", Accounts: []string{"*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}},
@@ -73,7 +73,7 @@ func TestLoad_RejectsInvalidGroups(t *testing.T) {
 		`  - {name: eu}`:                                               "accounts.groups[0].accounts: at least one pattern",
 		`  - {name: eu, accounts: ["*"], waves: [many]}`:               `accounts.groups[0].waves: invalid value "many": must be a number`,
 		`  - {name: eu, accounts: ["*"], waves: [200%]}`:               `accounts.groups[0].waves: invalid value "200%": must be a number`,
-		`  - {name: eu, accounts: ["*"], settle: soon}`:                `accounts.groups[0].readinessTimeout: invalid duration "soon"`,
+		`  - {name: eu, accounts: ["*"], readinessTimeout: soon}`:      `accounts.groups[0].readinessTimeout: invalid duration "soon"`,
 		`  - {name: eu, accounts: ["*"], wave: [1]}`:                   "did you mean waves?",
 		"  - {name: eu, accounts: [a]}\n  - {name: EU, accounts: [b]}": `accounts.groups[1].name: duplicate group name "EU"`,
 	} {

@@ -15,7 +15,9 @@ import (
 type Health struct {
 	// FailAfter is how long a cause may last before its workload fails. Zero means that no cause fails a workload.
 	FailAfter time.Duration
-	Rules     HealthRules
+	// IsFailAfterSet is true if FailAfter comes from the file or the environment.
+	IsFailAfterSet bool
+	Rules          HealthRules
 }
 
 const failAfterPath = "health.failAfter"

@@ -106,7 +106,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Agents.ImagePullSecret }},
 	{"agents.directAddress", "", "Address that reaches this specific bridge. Agents redirected by another bridge try this address first. " +
 		"A custom certificate must include its hostname.",
-		func(c *Config) any { return &c.Agents.Own }},
+		func(c *Config) any { return &c.Agents.DirectAddress }},
 	{"agents.heartbeat", "15s",
 		"Heartbeat interval between agent and bridge. " +
 			"The connection is considered lost after two silent intervals. " +
@@ -121,7 +121,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Agents.MaximumSessions }},
 	{"agents.maximumSessionsPerIdentity", "10000",
 		"Maximum number of agents on this bridge that share one identity, such as an enrollment token. 0 means no limit.",
-		func(c *Config) any { return &c.Agents.MaximumSessionsOfIdentity }},
+		func(c *Config) any { return &c.Agents.MaximumSessionsPerIdentity }},
 	{"agents.proxied", "false",
 		"Set to true if a proxy between the agents and the bridge terminates TLS. " +
 			"See [TLS-terminating proxies](access.md#proxies-that-terminate-tls).",
@@ -185,11 +185,12 @@ var keys = []Key{
 		"DNS name and URI patterns. A custom plugin certificate must match at least one. " +
 			"Required with `clientCaFile`, because a plugin can run commands on every account.",
 		func(c *Config) any { return &c.Plugin.TLS.ClientNames }},
-	{"plugin.shutdownTimeout", "0s",
-		"How long a sidecar bridge keeps running after SIGTERM so that Clouddriver can finish its tasks. " +
-			"Set it slightly below the pod's `terminationGracePeriodSeconds`: `11m` for Spinnaker's 720 seconds. " +
+	{"plugin.shutdownTimeout", "",
+		"How long the bridge keeps running after SIGTERM so that Clouddriver can finish its tasks. " +
+			"Defaults to `11m` in Clouddriver's pod, which is slightly below Spinnaker's " +
+			"`terminationGracePeriodSeconds`, and to `0s` elsewhere. " +
 			"The install manifests set `11m` in the environment, so use the variable to change it.",
-		func(c *Config) any { return &c.Plugin.Outlive }},
+		func(c *Config) any { return &c.Plugin.ShutdownTimeout }},
 	{"admin.address", "127.0.0.1:8082",
 		"Listen address for the CLI, the console and health probes. See [the admin API](access.md#admin-api).",
 		func(c *Config) any { return &c.Admin.Address }},
@@ -222,10 +223,10 @@ var keys = []Key{
 		func(c *Config) any { return &c.Metrics.Address }},
 	{"metrics.agentInterval", "1m",
 		"How often agents send their metrics, which the bridge serves at `/metrics/agents`. 0 disables forwarding.",
-		func(c *Config) any { return &c.Metrics.Agents }},
-	{"metrics.summarizeAgents", "false",
+		func(c *Config) any { return &c.Metrics.AgentInterval }},
+	{"metrics.summarizeAgents", "true",
 		"Serve [nine series for each agent](metrics.md#forwarded-metrics), and totals for the others. " +
-			"New installations set `true`.",
+			"`false` serves every series of every agent.",
 		func(c *Config) any { return &c.Metrics.SummarizeAgents }},
 	{"cache.mode", CacheModeSQL,
 		"`sql` writes Clouddriver's SQL cache. `polling` lets Clouddriver poll through the agents, which also works with Redis.",
@@ -264,29 +265,22 @@ var keys = []Key{
 	{"accounts.circuitBreakerPercent", "20",
 		"Circuit breaker threshold, as a percentage of the accounts changed in the last ten minutes. " +
 			"Group deployments are blocked while the latest change failed in more than this percentage, and in at least five accounts. 0 disables the circuit breaker.",
-		func(c *Config) any { return &c.Accounts.GroupBrake }},
+		func(c *Config) any { return &c.Accounts.CircuitBreakerPercent }},
 	{"accounts.maximum", "20000",
 		"Maximum number of accounts in the installation. Additional accounts are rejected. 0 means no limit.",
 		func(c *Config) any { return &c.Accounts.Maximum }},
 	{"accounts.maximumPerIdentity", "10000",
 		"Maximum number of accounts per identity, such as an enrollment token. 0 means no limit.",
-		func(c *Config) any { return &c.Accounts.MaximumOfIdentity }},
+		func(c *Config) any { return &c.Accounts.MaximumPerIdentity }},
 	{"accounts.maximumBytes", "268435456",
 		"Maximum total size of all account declarations, which every bridge and Clouddriver keep in memory. 0 means no limit.",
 		func(c *Config) any { return &c.Accounts.MaximumBytes }},
 	{"accounts.maximumBytesPerIdentity", "134217728",
 		"Maximum total size of account declarations per identity. 0 means no limit.",
-		func(c *Config) any { return &c.Accounts.MaximumBytesOfIdentity }},
+		func(c *Config) any { return &c.Accounts.MaximumBytesPerIdentity }},
 	{"accounts.removeAfter", "0s",
 		"Remove an account and its cached resources after it has been disconnected for this long. 0 means never. An [account policy](#account-policies) can override it.",
 		func(c *Config) any { return &c.Accounts.RemoveAfter }},
-	{"accounts.requireMoveApproval", "false",
-		"Reject credentials for [another cluster](accounts.md#one-name-one-cluster) until an operator allows the move. A first `fairlead install` sets the variable to `true`.",
-		func(c *Config) any { return &c.Accounts.RequireMoveApproval }},
-	{"accounts.requireNamedOwners", "false",
-		"Reject groups, tokens and rollouts that let [an unnamed owner](../groups/reference.md#select-by-label) " +
-			"join a group by label or zone. A first `fairlead install` sets the variable to `true`.",
-		func(c *Config) any { return &c.Accounts.RequireNamedOwners }},
 	{"accounts.dynamic.disabled", "false",
 		"Reject requests to add, change or delete [dynamic accounts](dynamic-accounts.md). Existing dynamic accounts are kept.",
 		func(c *Config) any { return &c.Accounts.Dynamic.Disabled }},
@@ -321,10 +315,10 @@ var keys = []Key{
 		func(c *Config) any { return &c.Fiat.URL }},
 	{"operations.agentWaitTimeout", "5m",
 		"How long after an agent disconnects stages [wait for it](operations.md#while-an-agent-is-disconnected).",
-		func(c *Config) any { return &c.Operations.AbsentWait }},
+		func(c *Config) any { return &c.Operations.AgentWaitTimeout }},
 	{"operations.retention", "720h", "Retention period of the operation history.",
 		func(c *Config) any { return &c.Operations.Retention }},
-	{"health.failAfter", "0s",
+	{"health.failAfter", "5m",
 		"How long a cause such as a crash loop may last before the stage fails. 0 means never. See [fail early](../guides/deploy.md#fail-early).",
 		func(c *Config) any { return &c.Health.FailAfter }},
 	{"health.rules", "", "Custom resources that stages and rollouts wait for. See [rules](health-rules.md#rules).",

@@ -6,6 +6,26 @@ import (
 	"testing"
 )
 
+// parseWithVariables parses text with the required settings and the variables, which have the form NAME=VALUE.
+func parseWithVariables(text string, variables ...string) (*Config, error) {
+	variables = append(variables, "FAIRLEAD_KEY_FILE=/key", "FAIRLEAD_DATABASE_DSN=u:p@tcp(mysql:3306)/c",
+		"FAIRLEAD_PLUGIN_SECRET_FILE=/secret", "FAIRLEAD_ADMIN_TOKEN_FILE=/token")
+	return Parse("bridge.yml", []byte(text), func(name string) (string, bool) {
+		for _, variable := range variables {
+			if value, found := strings.CutPrefix(variable, name+"="); found {
+				return value, true
+			}
+		}
+		return "", false
+	})
+}
+
+// settingSource is a file and the environment variables that set something.
+type settingSource struct {
+	file      string
+	variables []string
+}
+
 // expectProblems checks that the source has one problem for each prefix, in order.
 func expectProblems(t *testing.T, source settingSource, prefixes ...string) {
 	t.Helper()
@@ -24,7 +44,7 @@ func expectProblems(t *testing.T, source settingSource, prefixes ...string) {
 
 func TestParse_ReportsAnInvalidValueOnce(t *testing.T) {
 	for _, test := range []struct{ section, policy, path string }{
-		{"accounts", "accounts: [a], limits: {operationsAtOnce: -1}", "limits.maxConcurrentOperations"},
+		{"accounts", "accounts: [a], limits: {maxConcurrentOperations: -1}", "limits.maxConcurrentOperations"},
 		{"accounts", "accounts: [a], logLevel: [debug]", "logLevel"},
 		{"accounts", "accounts: a", "accounts"},
 		{"cache", "accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: -1}]",
@@ -54,24 +74,13 @@ func TestParse_NamesTheSettingOfAListInAVariable(t *testing.T) {
 func TestParse_OneProblemDoesNotHideInvalidValues(t *testing.T) {
 	const level = "log: {level: loud}\n"
 	for want, source := range map[string]settingSource{
-		"bridge.yml:2: metrics.agentInterval: ": {file: level + "metrics: {agents: 1m, agentInterval: 2m}"},
-		"bridge.yml:2: nme: unknown setting":    {file: level + "nme: a"},
-		"bridge.yml:2: cache.workers: ":         {file: level + "cache: {workers: many}"},
-		"bridge.yml:2: agents.heartbeat: ":      {file: level + "agents: {heartbeat: soon}"},
+		"bridge.yml:2: nme: unknown setting": {file: level + "nme: a"},
+		"bridge.yml:2: cache.workers: ":      {file: level + "cache: {workers: many}"},
+		"bridge.yml:2: agents.heartbeat: ":   {file: level + "agents: {heartbeat: soon}"},
 
 		"FAIRLEAD_DATABASE_MAX_CONNECTIONS: ": {level + "cache: {workers: 2}",
 			[]string{"FAIRLEAD_DATABASE_MAX_CONNECTIONS=many"}},
-		"agents.directAddress: ": {level, []string{"FAIRLEAD_AGENTS_OWN=a:1", "FAIRLEAD_AGENTS_DIRECT_ADDRESS=a:2"}},
 	} {
 		expectProblems(t, source, want, "bridge.yml:1: log.level: ")
-	}
-}
-
-func TestParse_MentionsTheEarlierNameAfterTheProblem(t *testing.T) {
-	for _, value := range []string{"-1s", "soon"} {
-		_, err := parseWithVariables("metrics: {agents: " + value + "}")
-		if want := `(set as "agents")`; !strings.HasSuffix(fmt.Sprint(err), want) {
-			t.Errorf("got %v, want the suffix %s", err, want)
-		}
 	}
 }

@@ -5,21 +5,11 @@ import (
 	"strings"
 )
 
-// valueSource is where the user set a setting.
-type valueSource struct {
-	// location is FILE:LINE, or an environment variable.
-	location string
-	// earlierName is the name that the file uses, if the setting has been renamed since.
-	earlierName string
-}
+// valueSource is where the user set a setting: FILE:LINE, or an environment variable.
+type valueSource string
 
 // annotate adds the source to a problem of the setting.
-func (s valueSource) annotate(problem error) error {
-	if s.earlierName != "" {
-		return fmt.Errorf("%s: %w (set as %q)", s.location, problem, s.earlierName)
-	}
-	return fmt.Errorf("%s: %w", s.location, problem)
-}
+func (s valueSource) annotate(problem error) error { return fmt.Errorf("%s: %w", s, problem) }
 
 // valueSources maps the path of each setting that the user set, and that could be decoded, to its source.
 type valueSources map[string]valueSource

@@ -72,7 +72,7 @@ func (c *Config) validate() (problems []error) {
 	for _, a := range []struct{ path, value string }{
 		{"agents.address", c.Agents.Address}, {"peers.address", c.Peers.Address},
 		{"peers.advertise", c.Peers.Advertise}, {"agents.advertise", c.Agents.Advertise},
-		{"agents.directAddress", c.Agents.Own},
+		{"agents.directAddress", c.Agents.DirectAddress},
 		{"plugin.address", c.Plugin.Address}, {"admin.address", c.Admin.Address},
 		{"metrics.address", c.Metrics.Address},
 	} {
@@ -113,7 +113,7 @@ func (c *Config) validate() (problems []error) {
 	if n := c.Cache.MaximumBodyBytes; n < 64<<10 || n > 16<<20 {
 		addProblem("cache.maximumBodyBytes: invalid value %d: must be between 65536 (64 KiB) and 16777216 (16 MiB)", n)
 	}
-	// A queue of 4 MiB is valid with the default body size, because earlier releases accepted it. The queue admits an
+	// A queue of 4 MiB is valid with the default body size, because the queue admits an
 	// oversized write when it is empty.
 	const defaultBodyBytes, minDefaultQueueBytes = 3 << 20, 4 << 20
 	if n := c.Cache.QueueBytes; n < 4*c.Cache.MaximumBodyBytes &&
@@ -122,17 +122,17 @@ func (c *Config) validate() (problems []error) {
 	}
 	for path, n := range map[string]int{
 		"agents.maximumSessions":            c.Agents.MaximumSessions,
-		"agents.maximumSessionsPerIdentity": c.Agents.MaximumSessionsOfIdentity,
+		"agents.maximumSessionsPerIdentity": c.Agents.MaximumSessionsPerIdentity,
 		"accounts.maximum":                  c.Accounts.Maximum,
-		"accounts.maximumPerIdentity":       c.Accounts.MaximumOfIdentity,
+		"accounts.maximumPerIdentity":       c.Accounts.MaximumPerIdentity,
 		"accounts.maximumBytes":             c.Accounts.MaximumBytes,
-		"accounts.maximumBytesPerIdentity":  c.Accounts.MaximumBytesOfIdentity,
+		"accounts.maximumBytesPerIdentity":  c.Accounts.MaximumBytesPerIdentity,
 	} {
 		if n < 0 {
 			addProblem("%s: invalid value %d: must not be negative; use 0 for no limit", path, n)
 		}
 	}
-	if n := c.Accounts.GroupBrake; n < 0 || n > 100 {
+	if n := c.Accounts.CircuitBreakerPercent; n < 0 || n > 100 {
 		addProblem("accounts.circuitBreakerPercent: invalid value %d: must be a percentage between 0 and 100", n)
 	}
 	for _, r := range c.Cache.TableNamespace {
@@ -141,11 +141,11 @@ func (c *Config) validate() (problems []error) {
 			break
 		}
 	}
-	if c.Metrics.Agents != 0 && c.Metrics.Agents < time.Second {
-		addProblem("metrics.agentInterval: invalid value %s: must be at least 1s, or 0 to disable forwarding", c.Metrics.Agents)
+	if c.Metrics.AgentInterval != 0 && c.Metrics.AgentInterval < time.Second {
+		addProblem("metrics.agentInterval: invalid value %s: must be at least 1s, or 0 to disable forwarding", c.Metrics.AgentInterval)
 	}
-	if c.Plugin.Outlive < 0 {
-		addProblem("plugin.shutdownTimeout: invalid value %s: must not be negative", c.Plugin.Outlive)
+	if c.Plugin.ShutdownTimeout < 0 {
+		addProblem("plugin.shutdownTimeout: invalid value %s: must not be negative", c.Plugin.ShutdownTimeout)
 	}
 	if m := c.Operations.Mode; m != "failover" && m != "distributed" {
 		addProblem("operations.mode: invalid value %q: must be failover or distributed", m)
@@ -157,8 +157,8 @@ func (c *Config) validate() (problems []error) {
 		addProblem("agents.maximumAge: invalid value %s: must be at least 10s, or 0 for no limit",
 			age)
 	}
-	if c.Operations.AbsentWait < 0 {
-		addProblem("operations.agentWaitTimeout: invalid value %s: must not be negative", c.Operations.AbsentWait)
+	if c.Operations.AgentWaitTimeout < 0 {
+		addProblem("operations.agentWaitTimeout: invalid value %s: must not be negative", c.Operations.AgentWaitTimeout)
 	}
 	if address, err := url.Parse(c.Fiat.URL); c.Fiat.URL != "" &&
 		(err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https") {

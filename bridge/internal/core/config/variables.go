@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,19 +17,40 @@ import (
 // CLI and the agent have variables with the same prefix.
 const maxVariableEdits = 2
 
-// SuggestVariable returns the bridge's environment variable that name probably misspells. It returns "" if the bridge
-// reads name, or no similar variable.
-func SuggestVariable(name string) string {
+// foreignVariablePattern matches the variables that Kubernetes sets for a Service, and the directories of programs.
+var foreignVariablePattern = regexp.MustCompile(`_(SERVICE_HOST|PORT|HOME)(_|$)`)
+
+// ExplainIgnoredVariable returns a warning if name looks like a setting, but the bridge does not read it. Otherwise, it
+// returns "".
+func ExplainIgnoredVariable(name string) string {
 	known := []string{FileVariable}
 	for _, k := range keys {
 		known = append(known, k.Environment())
-		if earlierName := k.EarlierEnvironment(); earlierName != "" {
-			known = append(known, earlierName)
-		}
 	}
 	if slices.Contains(known, name) {
 		return ""
 	}
+
+	warning := "the bridge ignores the environment variable " + name
+	if match := suggestVariable(name, known); match != "" {
+		return warning + "; did you mean " + match + "?"
+	}
+	if isInSection(name) && !foreignVariablePattern.MatchString(name) {
+		return warning + `; run "fairlead-bridge config keys" to list all settings`
+	}
+	return ""
+}
+
+// isInSection reports whether a variable starts with the name of a section, such as FAIRLEAD_ACCOUNTS_.
+func isInSection(variable string) bool {
+	return slices.ContainsFunc(keys, func(k Key) bool {
+		section, _, hasSection := strings.Cut(k.Path, ".")
+		return hasSection && strings.HasPrefix(variable, Key{Path: section}.Environment()+"_")
+	})
+}
+
+// suggestVariable returns the known variable that name probably misspells, or "".
+func suggestVariable(name string, known []string) string {
 	if match := spelling.ClosestMatch(name, known, maxVariableEdits+1); match != "" {
 		return match
 	}
@@ -50,14 +72,13 @@ func findWithOneMoreWord(name string, known []string) string {
 	return ""
 }
 
-// VariableWarnings returns a warning for each misspelled variable in environ, which has the format of os.Environ. The
+// VariableWarnings returns a warning for each ignored variable in environ, which has the format of os.Environ. The
 // warnings omit the values, which can be secrets.
 func VariableWarnings(environ []string) (warnings []string) {
 	for _, variable := range environ {
 		name, _, _ := strings.Cut(variable, "=")
-		if match := SuggestVariable(name); match != "" {
-			warnings = append(warnings,
-				fmt.Sprintf("the bridge ignores the environment variable %s; did you mean %s?", name, match))
+		if warning := ExplainIgnoredVariable(name); warning != "" {
+			warnings = append(warnings, warning)
 		}
 	}
 	slices.Sort(warnings)

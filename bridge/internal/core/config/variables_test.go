@@ -1,18 +1,20 @@
 package config
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
-func TestSuggestVariable_FindsNearMisses(t *testing.T) {
+func TestExplainIgnoredVariable_FindsNearMisses(t *testing.T) {
 	for name, want := range map[string]string{
 		"FAIRLEAD_ACCOUNTS_CIRCUIT_BREAKER_PRECENT": "FAIRLEAD_ACCOUNTS_CIRCUIT_BREAKER_PERCENT",
-		"FAIRLEAD_ACCOUNTS_GROUP_BREAK":             "FAIRLEAD_ACCOUNTS_GROUP_BRAKE",
 		"FAIRLEAD_DATABASE_PASSWORDFILE":            "FAIRLEAD_DATABASE_PASSWORD_FILE",
 		"FAIRLEAD_DATABASE_PASSWORD":                "FAIRLEAD_DATABASE_PASSWORD_FILE",
 		"FAIRLEAD_ACCOUNTS_CIRCUIT_BREAKER":         "FAIRLEAD_ACCOUNTS_CIRCUIT_BREAKER_PERCENT",
 		"FAIRLEAD_log_level":                        "FAIRLEAD_LOG_LEVEL",
 		"FAIRLEAD_CONFG":                            FileVariable,
 	} {
-		if got := SuggestVariable(name); got != want {
+		if got := ExplainIgnoredVariable(name); !strings.HasSuffix(got, "did you mean "+want+"?") {
 			t.Errorf("%s: got %q, want %s", name, got, want)
 		}
 	}
@@ -25,7 +27,7 @@ func TestVariableWarnings_IgnoreIntendedVariables(t *testing.T) {
 		"FAIRLEAD_CA_FILE", "FAIRLEAD_CONFIG_DIR", "FAIRLEAD_PIN", "FAIRLEAD_TOKEN", "FAIRLEAD_ACCOUNT",
 		"FAIRLEAD_CACHE", "FAIRLEAD_DECK_HOME", "FAIRLEAD_FIAT_HOME", "FAIRLEAD_TEST_DATABASE"}
 	for _, k := range keys {
-		environ = append(environ, k.Environment(), k.EarlierEnvironment())
+		environ = append(environ, k.Environment())
 	}
 	// Kubernetes sets these variables for each Service.
 	for _, service := range []string{"", "_BRIDGE", "_GRPC", "_ADMIN", "_AGENTS", "_DATABASE", "_METRICS", "_LOG"} {
@@ -36,5 +38,13 @@ func TestVariableWarnings_IgnoreIntendedVariables(t *testing.T) {
 	}
 	if warnings := VariableWarnings(environ); len(warnings) > 0 {
 		t.Errorf("got %q", warnings)
+	}
+}
+
+func TestExplainIgnoredVariable_NamesUnknownSettings(t *testing.T) {
+	for _, name := range []string{"FAIRLEAD_ACCOUNTS_GROUP_BRAKE", "FAIRLEAD_PLUGIN_OUTLIVE", "FAIRLEAD_AGENTS_OWN"} {
+		if got := ExplainIgnoredVariable(name); !strings.Contains(got, name) {
+			t.Errorf("%s: got %q", name, got)
+		}
 	}
 }

@@ -65,8 +65,8 @@
 // restore immediately, unless a confirmation is in progress.
 //
 // The database has no counter of a bridge that started within the lost period. Each bridge therefore also remembers the
-// newest decision of all bridges. A loss of more than five minutes is always a restore, because older bridges, commands
-// and manual edits record no decisions.
+// newest decision of all bridges. A loss of more than five minutes is always a restore, because commands and
+// manual edits record no decisions.
 //
 // A plain read can come from a replica, so it can prove only that a row exists. A loss is checked again in a
 // transaction that starts with a write.

@@ -20,8 +20,7 @@ import (
 // addition to the current pin. Second, bridges start signing with the next CA. Third, the previous CA is removed.
 // Until then its key is kept, so that the second step can be rolled back.
 //
-// All CAs are stored in one encrypted PEM bundle. The active CA comes first, because older bridges that do not support
-// rotation read only the first CA.
+// All CAs are stored in one encrypted PEM bundle. The active CA comes first.
 
 // RotationStep is one step of a CA rotation.
 type RotationStep string
@@ -48,12 +47,12 @@ const CAPropagationDelay = 30 * time.Second
 // inactiveCA is a next or previous CA, which is trusted but does not sign.
 type inactiveCA struct {
 	certificate *x509.Certificate
-	// key is nil for a previous CA that cannot be activated again. Older bridges discard the keys of previous CAs.
+	// key is nil for a previous CA that cannot be activated again.
 	key   *ecdsa.PrivateKey
 	state string
 	// stateChangedAt is when the CA entered its state.
 	stateChangedAt time.Time
-	// neverActive is set for a next CA that is known to have issued no certificate. Older bridges discard this mark.
+	// neverActive is set for a next CA that is known to have issued no certificate.
 	neverActive bool
 }
 

@@ -39,8 +39,7 @@
 //     count.
 //   - Clouddriver authorizes a read by the application of the returned object. A synthesized object therefore has the
 //     real object's application, and only that application's reasons (journal.Record.BelongsTo).
-//   - A team's limits follow its tokens and dynamic accounts, which record that a team created them. For older rows,
-//     package ownership takes that fact from the audit log, and treats anything unproven as an operator's.
+//   - A team's limits follow its tokens and dynamic accounts, which record that a team created them.
 //   - Only a role that covers a group can add a cluster or an agent to it. The check runs when an account changes, not
 //     when the group deploys, so an upgrade or a new group disconnects nothing. An agent can report any cluster, so an
 //     account's owner records whether a manager's agent serves it.

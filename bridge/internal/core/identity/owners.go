@@ -3,6 +3,7 @@ package identity
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
@@ -14,15 +15,34 @@ import (
 func (a *AgentAuthenticator) Owners() (owners []groupspec.Owner, isComplete bool) {
 	owners, isComplete = a.cfg.Tokens.listOwners()
 	rules := a.rules.Load()
-	for i, rule := range rules.certificates {
+	var serviceAccounts []TokenRule
+	for _, verifier := range rules.serviceAccounts.rules {
+		serviceAccounts = append(serviceAccounts, verifier.TokenRule)
+	}
+	return append(owners, ownersOfRules(rules.certificates, serviceAccounts)...), isComplete
+}
+
+// LoadOwners is like AgentAuthenticator.Owners for a program that runs no bridge. It writes nothing.
+func LoadOwners(ctx context.Context, s TokenStore, certificates []CertificateRule,
+	serviceAccounts []TokenRule) ([]groupspec.Owner, error) {
+	tokens := NewTokenManager(s, slog.New(slog.DiscardHandler))
+	if err := tokens.refresh(ctx); err != nil {
+		return nil, err
+	}
+	owners, _ := tokens.listOwners()
+	return append(owners, ownersOfRules(certificates, serviceAccounts)...), nil
+}
+
+func ownersOfRules(certificates []CertificateRule, serviceAccounts []TokenRule) (owners []groupspec.Owner) {
+	for i, rule := range certificates {
 		name := fmt.Sprintf("agents.certificates[%d]", i)
 		owners = append(owners, groupspec.Owner{Identity: name, Patterns: rule.Accounts})
 	}
-	for i, rule := range rules.serviceAccounts.rules {
+	for i, rule := range serviceAccounts {
 		name := fmt.Sprintf("agents.serviceAccounts[%d]", i)
 		owners = append(owners, groupspec.Owner{Identity: name, Patterns: rule.Accounts})
 	}
-	return owners, isComplete
+	return owners
 }
 
 // RefreshOwners makes Owners include the tokens that any bridge has just created or revoked.
@@ -32,11 +52,7 @@ func (a *AgentAuthenticator) RefreshOwners(ctx context.Context) error {
 
 // IsOwner reports whether Owners would include the token. A manager's agents are kept out of foreign groups instead.
 func (spec TokenSpec) IsOwner() bool {
-	manager := spec.ManagerPatterns
-	if len(manager) == 0 {
-		manager = spec.IssuerPatterns // A team's token from 0.5.0 has only these.
-	}
-	isUnrestricted := len(manager) == 0 || glob.MatchAny(manager, "*")
+	isUnrestricted := len(spec.ManagerPatterns) == 0 || glob.MatchAny(spec.ManagerPatterns, "*")
 	return spec.Role == "" && isUnrestricted
 }
 
@@ -45,7 +61,7 @@ func (t *TokenManager) listOwners() (owners []groupspec.Owner, isComplete bool) 
 	defer t.mu.Unlock()
 	now := time.Now()
 	for id, k := range t.byID {
-		spec := TokenSpec{Role: Role(k.Role), IssuerPatterns: k.IssuerPatterns, ManagerPatterns: k.ManagerPatterns}
+		spec := TokenSpec{Role: Role(k.Role), ManagerPatterns: k.ManagerPatterns}
 		if spec.IsOwner() && t.canServe(k, now) {
 			owners = append(owners, groupspec.Owner{Identity: tokenSubjectPrefix + id, Patterns: k.AccountPatterns})
 		}

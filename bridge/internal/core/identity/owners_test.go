@@ -21,7 +21,6 @@ func TestOwners_AreTheIdentitiesThatCanDeclareAnyLabel(t *testing.T) {
 		{ID: "revoked", RevokedAt: 1},
 		{ID: "user", Role: string(RoleViewer)},
 		{ID: "of-manager", ManagerPatterns: []string{"team-*"}},
-		{ID: "of-older-team", IssuerPatterns: []string{"team-*"}},
 	}
 	for i := range stored {
 		stored[i].Hash[0] = byte(i)

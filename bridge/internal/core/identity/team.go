@@ -43,13 +43,6 @@ func (t *TokenManager) TeamTokenPatterns(subject string) []string {
 	return token.AccountPatterns
 }
 
-// NewestTeamToken returns when a team last issued a token, in Unix milliseconds, or 0. It reads only the cache.
-func (t *TokenManager) NewestTeamToken() (createdAt int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.newestTeamToken
-}
-
 // managesOnlyAsTeam reports whether a team-manager rule grants a pattern that no account-manager rule covers.
 func managesOnlyAsTeam(rules []*TokenRule) bool {
 	patterns := map[Role][]string{}

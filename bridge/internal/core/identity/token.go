@@ -25,8 +25,7 @@ const TokenPrefix = "flt_"
 const (
 	// userTokenPrefix starts the admin API tokens of the roles that see all accounts.
 	userTokenPrefix = "fla_"
-	// teamTokenPrefix starts the tokens of the team roles. Bridges of 0.3.0 and earlier let any role read everything,
-	// but reject this prefix. A user cannot change the prefix, because the stored hash covers it.
+	// teamTokenPrefix starts the tokens of the team roles. A user cannot change the prefix, because the stored hash covers it.
 	teamTokenPrefix = "flu_"
 )
 
@@ -91,8 +90,6 @@ type TokenManager struct {
 	// keysByToken holds the keys of each limited-use token. unrecordedKeys holds those that sessions found missing.
 	keysByToken    map[string][]store.TokenKey
 	unrecordedKeys map[string]store.TokenKey
-	// newestTeamToken is the result of NewestTeamToken.
-	newestTeamToken int64
 	// isLoaded is true once a refresh has succeeded.
 	isLoaded bool
 }
@@ -326,9 +323,6 @@ func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cach
 		k.Token, k.loadedAt = found, now
 		if found.ExpiresAt != 0 {
 			k.expiresAt = now.Add(time.Duration(found.RemainingMillis) * time.Millisecond)
-		}
-		if len(found.IssuerPatterns) > 0 {
-			t.newestTeamToken = max(t.newestTeamToken, found.CreatedAt)
 		}
 		t.scheduleInvalidation(k, now)
 	}

@@ -11,17 +11,13 @@ import (
 // An agent silently ignores other fields that it does not know, so each later field needs a case in fieldCapability.
 var lastUnrestrictedField = map[protoreflect.Name]protoreflect.FieldNumber{
 	"Operation": 17, "Rehearsal": 1, "Caller": 2, "Get": 9, "List": 8, "Apply": 7, "Create": 5, "Replace": 4,
-	"Delete": 8, "Logs": 11, "Scale": 6, "Patch": 7, "RolloutHistory": 4, "RolloutUndo": 4, "Rollout": 3, "Top": 4,
+	"Delete": 10, "Logs": 11, "Scale": 6, "Patch": 7, "RolloutHistory": 4, "RolloutUndo": 4, "Rollout": 3, "Top": 4,
 }
 
 // fieldCapability returns the level that an agent needs to honor a field. No agent gets a field that is not listed.
 func fieldCapability(field protoreflect.FieldDescriptor) link.Capability {
 	if field.Number() <= lastUnrestrictedField[field.ContainingMessage().Name()] {
 		return 0
-	}
-	switch field.FullName() {
-	case "fairlead.link.v1.Delete.uid", "fairlead.link.v1.Delete.resource_version":
-		return link.DeletePreconditions
 	}
 	return link.Current + 1
 }

@@ -276,14 +276,14 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		deadline = start.Add(defaultTimeout)
 	}
 	request := link.Request{
-		ID:         cmp.Or(opts.OperationID, newID()),
-		Account:    account,
-		Operation:  op,
-		Mutation:   mutation,
-		Deadline:   deadline,
-		AbsentWait: r.reconnectTimeout(call.CallerOf(ctx), status, mutation),
-		Session:    opts.Session,
-		Spread:     r.cfg.IsDistributed != nil && r.cfg.IsDistributed(account),
+		ID:               cmp.Or(opts.OperationID, newID()),
+		Account:          account,
+		Operation:        op,
+		Mutation:         mutation,
+		Deadline:         deadline,
+		AgentWaitTimeout: r.reconnectTimeout(call.CallerOf(ctx), status, mutation),
+		Session:          opts.Session,
+		Spread:           r.cfg.IsDistributed != nil && r.cfg.IsDistributed(account),
 
 		MinimumCapability: requiredCapability(op.ProtoReflect()),
 	}

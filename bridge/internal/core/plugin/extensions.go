@@ -60,8 +60,7 @@ func (emptySelector) AccountSelectionChanged() <-chan struct{} { return nil }
 
 func (emptySelector) TrackPluginConnection() (done func()) { return func() {} }
 
-// allProcedures implements the whole service. A procedure that nothing was attached for returns Unimplemented, as it
-// does on an older bridge.
+// allProcedures implements the whole service. A procedure that nothing was attached for returns Unimplemented.
 type allProcedures struct {
 	*Server
 	GroupProcedures

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/internal/versions"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
 
@@ -58,6 +59,13 @@ func (s *Server) requirePluginCaller(next http.Handler) http.Handler {
 		case err != nil:
 			recordRejection(err.Error())
 			_ = writer.Write(w, r, connect.NewError(connect.CodeUnauthenticated, err))
+			return
+		}
+		pluginVersion, _ := strings.CutPrefix(r.UserAgent(), userAgentPrefix)
+		if err := versions.CheckPeer("the Clouddriver plugin", pluginVersion); err != nil {
+			s.callTracker.recordRejection(r.UserAgent(), err)
+			recordRejection(err.Error())
+			_ = writer.Write(w, r, connect.NewError(connect.CodeFailedPrecondition, err))
 			return
 		}
 		ctx, stop := withIdentityCheck(r.Context(), caller,

@@ -41,6 +41,8 @@ func TestGuard_RequiresSecretAndLoopbackHost(t *testing.T) {
 		{"a host that begins like loopback", func(r *http.Request) {
 			r.Host = "127.0.0.1.evil.example:9092"
 		}, 403, "not a loopback name"},
+		{"unsupported plugin", func(r *http.Request) { r.Header.Set("User-Agent", userAgentPrefix+"0.6.0") }, 400,
+			"the Clouddriver plugin has version 0.6.0; upgrade it to 0.7.0 first"},
 		{"GET", func(r *http.Request) { r.Method = "GET" }, 405, "only POST"},
 		{"form", func(r *http.Request) { r.Header.Set("Content-Type", "application/x-www-form-urlencoded") }, 415,
 			"Content-Type must be"},
@@ -146,22 +148,6 @@ func TestSecret_IsCreatedReadableByGroup(t *testing.T) {
 	}
 	if leftovers, _ := filepath.Glob(filepath.Join(filepath.Dir(e.secretFile), ".fairlead-*")); len(leftovers) > 0 {
 		t.Errorf("left behind: %v", leftovers)
-	}
-}
-
-func TestSecret_ExistingFileBecomesReadableByGroup(t *testing.T) {
-	const content = "long-enough-for-a-secret"
-	for before, want := range map[os.FileMode]os.FileMode{0o600: 0o640, 0o400: 0o440, 0o660: 0o660} {
-		file := filepath.Join(t.TempDir(), "secret")
-		must.NoError(t, os.WriteFile(file, []byte(content), 0o600))
-		must.NoError(t, os.Chmod(file, before))
-		matches, err := newTestServer(t, file, newFakeRegistry(), nil).secret.matches(content)
-		must.NoError(t, err)
-		info, err := os.Stat(file)
-		must.NoError(t, err)
-		if got := info.Mode().Perm(); got != want || !matches {
-			t.Errorf("mode %04o: got mode %04o, want %04o; secret unchanged: %t", before, got, want, matches)
-		}
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // The plugin uses these request headers of GetStatus to report Clouddriver's HeaderUsage. It sends them once
-// Clouddriver's web server has started. Older plugins do not send them.
+// Clouddriver's web server has started.
 const (
 	maxHeaderBytesHeader    = "Fairlead-Max-Header-Bytes"
 	accountCountHeader      = "Fairlead-Account-Count"

@@ -132,7 +132,7 @@ func (s *Server) listServedKinds(ctx context.Context, account string, op *linkv1
 }
 
 // indexOfUnknownKind returns the index of the kind that failed a list because the cluster does not serve it, or -1.
-// Older agents do not report failed discovery, but every supported cluster serves the default kinds.
+// Every supported cluster serves the default kinds.
 func indexOfUnknownKind(kinds []string, outcome *linkv1.Outcome) int {
 	failures := outcome.GetFailures()
 	if len(failures) != 1 || failures[0].GetCause() != linkv1.Failure_CAUSE_UNKNOWN_KIND ||

@@ -1,10 +1,8 @@
 package plugin
 
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -25,7 +23,6 @@ const (
 
 // clouddriverReport is what one Clouddriver has last reported.
 type clouddriverReport struct {
-	// name is empty for a plugin of 0.5.0 or earlier.
 	name       string
 	receivedAt time.Time
 	selfCheck  *clouddriverv1.SelfCheck
@@ -56,13 +53,11 @@ func (s *Server) recordReport(request *clouddriverv1.GetStatusRequest) {
 		findings:   reportedFindings(request.GetSelfCheck()),
 	}
 	s.silence.recordReport(report.name, report.receivedAt)
-	// Plugins of 0.4.0 and earlier have no ID. Their reports must not replace worse reports of other Clouddrivers.
-	key := cmp.Or(report.name, report.selfCheck.GetProcess(), strconv.Itoa(selfCheckSeverity(report.selfCheck)))
 
 	t := &s.reports
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	previous, isKnown := t.reports[key]
+	previous, isKnown := t.reports[report.name]
 	if s.opts.CacheProber != nil {
 		report.cacheReads = s.opts.CacheProber.Evaluate(previous.cacheReads, request)
 	}
@@ -72,7 +67,7 @@ func (s *Server) recordReport(request *clouddriverv1.GetStatusRequest) {
 		t.reports = map[string]clouddriverReport{}
 	}
 	if isKnown || len(t.reports) < maxClouddrivers {
-		t.reports[key] = report
+		t.reports[report.name] = report
 	}
 	s.dropDepartedLocked()
 }
@@ -98,14 +93,10 @@ func (s *Server) listReports() (list []clouddriverReport) {
 	return list
 }
 
-// CacheReads returns whether each Clouddriver reads what the bridge writes, by name. Older plugins share the empty
-// name, which has the worst of their results.
+// CacheReads returns whether each Clouddriver reads what the bridge writes, by name.
 func (s *Server) CacheReads() map[string]cacheprobe.Result {
 	results := map[string]cacheprobe.Result{}
 	for _, r := range s.listReports() {
-		if results[r.name].State.IsFailure() {
-			continue
-		}
 		result := r.cacheReads
 		if !r.isCurrent() {
 			result = result.WithoutSuccess()

@@ -60,16 +60,6 @@ func createSecretFile(file string) error {
 	return nil
 }
 
-// makeGroupReadable adds group read permission to the file. Earlier releases created it with mode 0600.
-func (s sharedSecret) makeGroupReadable() error {
-	const groupRead = 0o040
-	info, err := os.Stat(s.file)
-	if err != nil || info.Mode().Perm()&groupRead != 0 {
-		return err
-	}
-	return os.Chmod(s.file, info.Mode().Perm()|groupRead)
-}
-
 func (s sharedSecret) read() (string, error) {
 	info, err := os.Stat(s.file)
 	if err != nil {

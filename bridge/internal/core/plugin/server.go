@@ -176,12 +176,6 @@ func New(opts Options) (*Server, error) {
 	if s.secret, err = newSharedSecret(opts.SecretFile); err != nil {
 		return nil, err
 	}
-	if err := s.secret.makeGroupReadable(); err != nil {
-		// Only warn: the file may be on a read-only volume, and Clouddriver can still read it if it runs as the file's
-		// owner.
-		opts.Log.Warn("cannot make plugin.secretFile readable by its group; Clouddriver must run as the file's owner",
-			"error", err)
-	}
 	return s, nil
 }
 

@@ -40,7 +40,7 @@ func (w *accountWatcher) isOverdue(timeout time.Duration) bool {
 	return w.isConnected() && time.Since(w.silentSince) >= timeout
 }
 
-// trackStream expects reports from a Clouddriver until the returned function is called. Older plugins have no name.
+// trackStream expects reports from a Clouddriver until the returned function is called.
 func (t *silenceTracker) trackStream(name string) (end func()) {
 	name = truncate.Bytes(name, maxClouddriverNameBytes)
 	t.mu.Lock()

@@ -31,12 +31,6 @@ func (sess *session) digestPeriod() time.Duration {
 	return sess.service.CacheChecks.DigestPeriod()
 }
 
-// hasStoredListFailures implements link.BridgeConfig.HasListFailures.
-func (sess *session) hasStoredListFailures(account string) bool {
-	stored, _ := sess.service.cfg.Accounts.Get(account)
-	return len(stored.Facts.GetListFailures()) > 0
-}
-
 // reportDifference passes on an event that suggests that another program has changed the cache.
 func (sess *session) reportDifference(n link.Note) {
 	if n.IsUnexpected || n.IsLoss {
@@ -52,13 +46,6 @@ func (sess *session) GroupsToCheck(account string) []link.GroupSize {
 		return nil
 	}
 	return sess.stateMachine.GroupSizes(account)
-}
-
-// HasOwnTimers implements cachecheck.Session.
-func (sess *session) HasOwnTimers() bool {
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	return !sess.stateMachine.SupportsAudits()
 }
 
 // LastComparedDigest implements cachecheck.Session.

@@ -17,7 +17,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // fakeDynamicAccounts lets agents serve every dynamic account, and records its notifications. The account "prod" is a
@@ -132,7 +131,7 @@ func TestCheckHandover_UsesStoredLabelsForManager(t *testing.T) {
 	t.Parallel()
 	w, _ := newDynamicFixture(t)
 	names := []string{"prod", "unreadable"}
-	_, agent := w.connectWaitingAgent(identity.TokenSpec{Patterns: names, ManagerPatterns: names}, link.Current)
+	_, agent := w.connectWaitingAgent(identity.TokenSpec{Patterns: names, ManagerPatterns: names})
 	check := func(account string) error {
 		assign := &linkv1.Assign{Account: account, Definition: []byte(`{}`)}
 		expired, cancel := context.WithCancel(t.Context()) // An admitted check ends at once.

@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 func prodGroups() []groupspec.Spec {
@@ -23,14 +22,12 @@ func prodGroups() []groupspec.Spec {
 func loadProdGroup(context.Context) ([]groupspec.Spec, error) { return prodGroups(), nil }
 
 // connectWaitingAgent opens a session that serves no account.
-func (w *fixture) connectWaitingAgent(token identity.TokenSpec, capability link.Capability) (*fakeAgent, store.Agent) {
+func (w *fixture) connectWaitingAgent(token identity.TokenSpec) (*fakeAgent, store.Agent) {
 	id, secret, err := w.tokens.CreateFromSpec(w.t.Context(), token)
 	must.NoError(w.t, err)
 	a := w.open("Bearer " + secret)
 	a.listen()
-	hello := helloFrame(id, nil)
-	hello.GetHello().Capability = uint32(capability)
-	a.mustSend(hello)
+	a.mustSend(helloFrame(id, nil))
 	welcome := a.awaitFrame("welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil }).GetWelcome()
 	go a.sendHeartbeats()
 	return a, store.Agent{Name: "waiting", SessionID: welcome.GetSession(), BridgeName: welcome.GetBridge()}
@@ -72,7 +69,7 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 	}
 
 	for _, caller := range []*fixture{p.home, p.relay} {
-		a, agent := p.home.connectWaitingAgent(token, link.Current)
+		a, agent := p.home.connectWaitingAgent(token)
 		first := caller.startHandoverCheck(must.Context(t, waitTimeout), agent, prod)
 		firstCheck := a.awaitHandoverCheck()
 		if timeout := int64(firstCheck.GetTimeoutMs()); timeout == 0 || timeout >= waitTimeout.Milliseconds() {
@@ -102,14 +99,11 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 		agent.SessionID = "unknown"
 		expectError(caller.startHandoverCheck(ctx, agent, prod), "the agent disconnected")
 
-		_, agent = p.home.connectWaitingAgent(token, link.HandoverChecks-1)
-		expectError(caller.startHandoverCheck(ctx, agent, prod), "the agent is too old")
-
-		_, agent = p.home.connectWaitingAgent(teamToken, link.Current)
+		_, agent = p.home.connectWaitingAgent(teamToken)
 		withKubeconfig := &linkv1.HandoverCheck{Account: "prod", Assign: &linkv1.Assign{Account: "prod"}}
 		expectError(caller.startHandoverCheck(ctx, agent, withKubeconfig), "a team issued")
 
-		a, agent = p.home.connectWaitingAgent(managerToken, link.Current)
+		a, agent = p.home.connectWaitingAgent(managerToken)
 		withKubeconfig.Assign.Definition = []byte(`{"labels":{"env":"prod"}}`)
 		expectError(caller.startHandoverCheck(ctx, agent, withKubeconfig), "a manager role issued")
 
@@ -127,7 +121,7 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 		a.sendHandoverResult(a.awaitHandoverCheck())
 		must.NoError(t, must.Receive(t, waitTimeout, "the result", outsideGroup))
 
-		_, agent = p.home.connectWaitingAgent(identity.TokenSpec{Patterns: []string{sharedTokenAccount}}, link.Current)
+		_, agent = p.home.connectWaitingAgent(identity.TokenSpec{Patterns: []string{sharedTokenAccount}})
 		shared := &linkv1.HandoverCheck{Account: sharedTokenAccount,
 			Assign: &linkv1.Assign{Account: sharedTokenAccount}}
 		expectError(caller.startHandoverCheck(ctx, agent, shared), identity.OwnAccountsOnlyReason)
@@ -137,5 +131,5 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 	p.home.waitFor("the other bridge", func() bool { return len(p.home.directory.OtherBridges()) == 1 })
 	expectError(p.home.startHandoverCheck(ctx, store.Agent{BridgeName: "relay"}, prod), "has no peer address")
 	p.peers.replace(t, func(grpc.ServiceRegistrar) {})
-	expectError(p.relay.startHandoverCheck(ctx, store.Agent{BridgeName: "home"}, prod), "bridge home is too old")
+	expectError(p.relay.startHandoverCheck(ctx, store.Agent{BridgeName: "home"}, prod), "bridge home did not respond")
 }

@@ -61,7 +61,7 @@ func (s *Service) credentialsFromContext(ctx context.Context) (identity.AgentCre
 	creds := identity.AgentCredentials{Token: metadataValue(ctx, proof.TokenMetadata)}
 	if token, ok := strings.CutPrefix(metadataValue(ctx, "authorization"), "Bearer "); ok && creds.Token == "" &&
 		strings.HasPrefix(token, identity.TokenPrefix) {
-		// Use a bearer token only if it has Fairlead's prefix. Other bearer tokens are meant for a proxy.
+		// Agents of 0.7.0 send their token in this header. A token without Fairlead's prefix is meant for a proxy.
 		creds.Token = token
 	}
 	if p, ok := peer.FromContext(ctx); ok {

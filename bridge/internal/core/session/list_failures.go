@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -23,7 +23,10 @@ type reportedHealth struct {
 
 // queueClusterInfo queues a write of an account's cluster info, which replaces any write that has not started.
 func (sess *session) queueClusterInfo(f *linkv1.Facts) {
-	legacy.CompleteFacts(f)
+	f.ProblemCode = string(reasoncode.OfMessage(f.GetProblemCode(), f.GetProblem()))
+	for _, failure := range f.GetListFailures() {
+		failure.ReasonCode = string(reasoncode.OfMessage(failure.GetReasonCode(), failure.GetReason()))
+	}
 	account := f.GetAccount()
 	if _, busy := sess.pendingClusterInfo[account]; !busy {
 		sess.pendingActions = append(sess.pendingActions, link.StoreFacts{Facts: f})

@@ -299,15 +299,17 @@ var rejectionCases = []rejectionCase{
 			f.attacker.awaitClose(linkv1.Close_CODE_PROTOCOL)
 		}},
 	{message: "AgentService.Inventory", name: "Inventory stream with a guessed secret", outcome: "UNAUTHENTICATED",
-		wantMetricLabel: "stream", wantLog: "no such session on this bridge", run: func(t *testing.T, f *authzFixture) {
-			f.attacker.secret = strings.Repeat("0", len(f.attacker.secret))
+		wantMetricLabel: "stream", wantLog: "the session does not exist", run: func(t *testing.T, f *authzFixture) {
+			random, route, _ := strings.Cut(f.attacker.secret, ".")
+			f.attacker.secret = strings.Repeat("0", len(random)) + "." + route
 			if _, open := <-f.attacker.openInventory().down; open {
 				t.Error("it is open")
 			}
 		}},
 	{message: "AgentService.Operations", name: "Operations stream with a guessed secret", outcome: "UNAUTHENTICATED",
-		wantMetricLabel: "stream", wantLog: "no such session on this bridge", run: func(t *testing.T, f *authzFixture) {
-			f.attacker.secret = strings.Repeat("0", len(f.attacker.secret))
+		wantMetricLabel: "stream", wantLog: "the session does not exist", run: func(t *testing.T, f *authzFixture) {
+			random, route, _ := strings.Cut(f.attacker.secret, ".")
+			f.attacker.secret = strings.Repeat("0", len(random)) + "." + route
 			if _, open := <-f.attacker.openOperations().down; open {
 				t.Error("it is open")
 			}

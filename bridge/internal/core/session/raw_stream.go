@@ -69,7 +69,7 @@ func readFrame(stream rawStream, header messageHeader, maxBytes int, frame proto
 	return unmarshalFrame(plain, frame)
 }
 
-// frameTooLargeError uses gRPC's wording, by which released agents recognize the error.
+// frameTooLargeError uses gRPC's wording, by which agents recognize the error.
 func frameTooLargeError(maxBytes int) error {
 	return invalidFrameError{
 		status.Newf(codes.ResourceExhausted, "received message larger than max (%d bytes)", maxBytes),

@@ -41,8 +41,6 @@ var (
 		"cannot relay the stream: the session's bridge is unreachable; allow traffic between bridges on peers.address, and check peers.advertise")
 	errPeerDisabled = status.Error(codes.FailedPrecondition,
 		"cannot relay the stream: the session's bridge has no peer address; set peers.address or peers.advertise on that bridge")
-	errPeerOutdated = status.Error(codes.FailedPrecondition,
-		"cannot relay the stream: the session's bridge does not accept relayed streams; upgrade that bridge")
 )
 
 var errAgentNotReading = status.Errorf(codes.Unavailable, "the agent did not read the stream for %s", relaySendTimeout)
@@ -156,8 +154,6 @@ func openUpstream[Up, Down any](ctx context.Context, cancel context.CancelCauseF
 	case code == codes.Unauthenticated, code == codes.AlreadyExists, errors.Is(err, errUnknownBridge),
 		errors.Is(err, errPeerDisabled):
 		reason = err
-	case code == codes.Unimplemented:
-		reason = errPeerOutdated
 	}
 	s.rejections.WithLabelValues(rejectedStream).Inc()
 	s.cfg.Log.Warn("agent rejected", "what", rejectedStream, "remote", remoteAddr(ctx), "reason", reason.Error(),

@@ -212,8 +212,7 @@ func relayRequiresSecret(t *testing.T, p *relayPair) {
 	for _, secret := range []string{strings.Repeat("0", len(random)) + "." + route, "." + route} {
 		expectRejection(t, a, p.relay.client(), secret, codes.Unauthenticated, "the session does not exist")
 	}
-	// Bridges up to 0.2.0 issue secrets without a route.
-	expectRejection(t, a, p.relay.client(), random, codes.Unauthenticated, "upgrade that bridge")
+	expectRejection(t, a, p.relay.client(), random, codes.Unauthenticated, "does not name a bridge")
 	if relay, home := p.relay.rejectionCount(t, "stream"), p.home.rejectionCount(t, "stream"); relay != 3 || home != 0 {
 		t.Errorf("the relay counted %v rejections and the session's bridge %v, want 3 and 0", relay, home)
 	}
@@ -339,8 +338,6 @@ func relayExplainsFailure(t *testing.T, p *relayPair) {
 	expectRejection(t, reversed, p.home.client(), reversed.secret, codes.FailedPrecondition, "set peers.address")
 
 	a := p.connect()
-	p.peers.replace(t, func(grpc.ServiceRegistrar) {})
-	expectRejection(t, a, p.relay.client(), a.secret, codes.FailedPrecondition, "upgrade that bridge")
 
 	// Both cases last until the relay's timeout, so they run concurrently.
 	p.peers.stop()

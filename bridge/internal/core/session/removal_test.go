@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // removeAccount reports that an account was removed from the agent's configuration, and waits for the verdict.
@@ -73,7 +72,7 @@ func TestRemoval_KeepsAccountOfAnotherOwner(t *testing.T) {
 		"limited":          {Patterns: owner.Patterns, IssuerPatterns: owner.Patterns},
 		sharedTokenAccount: {Patterns: owner.Patterns},
 	} {
-		other, _ := w.connectWaitingAgent(token, link.Current)
+		other, _ := w.connectWaitingAgent(token)
 		other.removeAccount(account)
 		if !w.hasAccount(account) {
 			t.Errorf("another agent removed account %s", account)
@@ -84,7 +83,7 @@ func TestRemoval_KeepsAccountOfAnotherOwner(t *testing.T) {
 func testManagerLosesAccountToForeignGroup(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, "b", cache.Options{})
 	shop := []string{"shop"}
-	a, _ := w.connectWaitingAgent(identity.TokenSpec{Patterns: shop, ManagerPatterns: shop}, link.Current)
+	a, _ := w.connectWaitingAgent(identity.TokenSpec{Patterns: shop, ManagerPatterns: shop})
 	a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
 		Accounts: []*linkv1.Account{{Name: "shop"}}}}})
 	a.awaitAttached("shop")
@@ -320,6 +319,8 @@ func TestAccountMove_RejectsAgentOfFormerCluster(t *testing.T) {
 	former := declare("former", &linkv1.Account{Name: "a", Cluster: []string{"ca:a"}})
 	former.awaitAttached("a")
 
+	_, err := w.registry.AllowClusterMove(t.Context(), "a", "ca:b")
+	must.NoError(t, err)
 	declare("moved", &linkv1.Account{Name: "a", Cluster: []string{"ca:b"}, FormerCluster: []string{"ca:a"}})
 	expectVerdicts(t, former, map[string]bool{"a": false})
 }

@@ -89,7 +89,9 @@ type session struct {
 	// stopping.
 	draining, agentStopping bool
 	agent                   *linkv1.Agent
-	helloHandled            bool
+	// isTooOld is true if the state machine rejects the agent for its version.
+	isTooOld     bool
+	helloHandled bool
 	// verdicts holds the latest verdict on each declared account. It is the zero value before the first one.
 	verdicts map[string]accounts.Verdict
 	// isDeclaring is true until the registry has processed the latest declarations.
@@ -139,7 +141,6 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		LinkID:          linkID,
 		CheckInterval:   s.cfg.CacheCheckInterval,
 		AuditInterval:   sess.digestPeriod,
-		HasListFailures: sess.hasStoredListFailures,
 		Overseen:        []string{string(cats.Applications)},
 		MetricsInterval: s.cfg.MetricsInterval,
 		Heartbeat:       s.cfg.HeartbeatInterval,

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/agentmetrics"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -95,6 +96,7 @@ func addIdleSession(t *testing.T, s *Service, instance string, capability link.C
 	sess := newIdleSession(t, s, identity.Identity{Name: instance})
 	sess.secret = newSecret()
 	sess.agent = &linkv1.Agent{Instance: instance, Capability: uint32(capability)}
+	sess.isTooOld = agentversion.Check(sess.agent) != nil
 	s.sessionsBySecret[sess.secret] = sess
 	return sess
 }

@@ -29,8 +29,7 @@ var (
 	errNoSecret = status.Error(codes.Unauthenticated,
 		"metadata fairlead-session: expected the secret from the session's Welcome message")
 	errNoRoute = status.Error(codes.Unauthenticated,
-		"metadata fairlead-session: no such session on this bridge. If the session is on a bridge of version 0.2.0 or earlier, "+
-			"upgrade that bridge, or configure the load balancer to send all streams of a connection to the same bridge")
+		"metadata fairlead-session: the secret does not name a bridge; open a Session stream first")
 	errNoSession = status.Error(codes.Unauthenticated,
 		"metadata fairlead-session: the session does not exist or has ended; open a Session stream first")
 	errStreamAlreadyOpen = status.Error(codes.AlreadyExists, "this stream is already open for the session")

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
+	"github.com/fairlead/fairlead/bridge/internal/core/session/agentversion"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -44,6 +45,7 @@ func (sess *session) handleSessionFrame(frame *linkv1.SessionUp) {
 			sess.agent = hello.GetAgent()
 			if sess.agent != nil {
 				sess.agent.Capability = hello.GetCapability()
+				sess.isTooOld = agentversion.Check(sess.agent) != nil
 			}
 			sess.service.UnsupportedAgents.ObserveHello(hello, sess.remoteAddr, now)
 		}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // Summary describes a session for display.
@@ -32,7 +31,7 @@ func (sess *session) summary() (Summary, bool) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	// Omit an agent that is too old. It is about to be disconnected, and UnsupportedAgents lists it instead.
-	if sess.agent == nil || link.Capability(sess.agent.GetCapability()) < link.Oldest {
+	if sess.agent == nil || sess.isTooOld {
 		return Summary{}, false
 	}
 	i := Summary{SessionID: sess.id, RemoteAddr: sess.remoteAddr, Agent: sess.agent, StartedAt: sess.startedAt}

@@ -42,7 +42,7 @@ type ReturnOutcome string
 // These are the outcomes of a return.
 const (
 	ReturnConfirmed ReturnOutcome = "confirmed"
-	// ReturnUnconfirmed means that a plugin is too old to report which account Clouddriver uses.
+	// ReturnUnconfirmed means that no plugin has reported which account Clouddriver uses.
 	ReturnUnconfirmed ReturnOutcome = "unconfirmed"
 	// ReturnWithoutBuiltIn means that no built-in account takes the name.
 	ReturnWithoutBuiltIn ReturnOutcome = "none"
@@ -53,7 +53,7 @@ const (
 	ReturnPolled ReturnOutcome = "polled"
 	// ReturnPollFailed means that Clouddriver's polls have not read the cluster so far.
 	ReturnPollFailed ReturnOutcome = "poll-failed"
-	// ReturnPollUnknown means that a plugin is too old to report polls, and that no row proves one.
+	// ReturnPollUnknown means that no plugin has reported a poll, and that no row proves one.
 	ReturnPollUnknown ReturnOutcome = "poll-unknown"
 	// ReturnPollDisabled means that no running Clouddriver caches the account.
 	ReturnPollDisabled ReturnOutcome = "poll-disabled"

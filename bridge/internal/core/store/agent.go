@@ -12,7 +12,7 @@ import (
 
 // This file records which agents are connected, in two tables. fairlead_agent has one row for each agent session.
 // fairlead_session has one row for each account that a session serves, and duplicates some columns of fairlead_agent.
-// Both tables remain because 0.1.0 bridges read and write both. Package directory is their only writer.
+// Package directory is their only writer.
 
 // Agent is an agent's session at a bridge.
 type Agent struct {
@@ -27,14 +27,10 @@ type Agent struct {
 	OwnAccountsOnly bool
 	// DisconnectRequested is true if a user has requested that the session be closed, so that the agent reconnects.
 	DisconnectRequested bool
-	// DescriptionJSON is the agent's self-description (fairlead.link.v1.Agent as JSON). It is empty if the agent's
-	// bridge
-	// does not store it.
+	// DescriptionJSON is the agent's self-description (fairlead.link.v1.Agent as JSON).
 	DescriptionJSON string
-	// HasAgentRow is true if the session has a row in fairlead_agent. A 0.1.0 bridge may write the session's accounts
-	// slightly before that row. Until HasAgentRow is true, only SessionID, BridgeName, Name, InstanceID, Version,
-	// Capability
-	// and ConnectedAt are set.
+	// HasAgentRow is true if the session has a row in fairlead_agent, which a restore can remove. Without that row, only
+	// SessionID, BridgeName, Name, InstanceID, Version, Capability and ConnectedAt are set.
 	HasAgentRow bool
 	// Accounts are the accounts that the session serves.
 	Accounts []string
@@ -170,8 +166,7 @@ func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Age
 }
 
 // PutAgents records connected agents and the accounts that they serve. It does not remove accounts that were stored for
-// a session earlier. It always sets the column "dynamic" to true, because 0.1.0 bridges assign dynamic accounts only to
-// agents with that flag.
+// a session earlier.
 //
 // Other bridges can use an agent as soon as it is recorded, so PutAgents first records any restore that it revealed.
 func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {

@@ -15,10 +15,9 @@ type AuditEntry struct {
 	// At is when the entry was added, in Unix milliseconds by the database's clock.
 	At                                                           int64
 	Actor, Role, Remote, Bridge, Action, Target, Detail, Outcome string
-	// OutcomeCode and the following fields are empty if a bridge of 0.3.0 or earlier recorded the entry.
-	OutcomeCode    reasoncode.Code
-	DryRun, NoWait bool
-	RolloutID      string
+	OutcomeCode                                                  reasoncode.Code
+	DryRun, NoWait                                               bool
+	RolloutID                                                    string
 }
 
 // AddAuditEntry appends an entry to the audit log. The database assigns its ID and time.

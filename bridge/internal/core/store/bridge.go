@@ -16,10 +16,6 @@ const BridgeHeartbeatTimeout = 30 * time.Second
 // fairlead_bridge as b, and pass heartbeatTimeoutMillis() as the argument.
 const bridgeAliveCondition = `CAST(` + nowExpression + ` AS SIGNED) - b.heartbeat < ?`
 
-// olderBridgeCondition is the SQL condition that a bridge without the change log is registered. Such a bridge updates
-// only one of the two columns. A dead bridge counts too, because it could resume and write before its next heartbeat.
-const olderBridgeCondition = `EXISTS (SELECT 1 FROM fairlead_bridge WHERE logged_heartbeat <> heartbeat)`
-
 func heartbeatTimeoutMillis() int64 { return BridgeHeartbeatTimeout.Milliseconds() }
 
 // Bridge is a row of fairlead_bridge. The field names are JSON keys in support bundles.
@@ -33,7 +29,7 @@ type Bridge struct {
 	StartedAt    int64  `json:"Started"`
 	// HeartbeatAgeMillis is the time since the last heartbeat.
 	HeartbeatAgeMillis int64 `json:"Age"`
-	// CapacityJSON is the capacity.Report of the last heartbeat. Older bridges do not write it.
+	// CapacityJSON is the capacity.Report of the last heartbeat.
 	CapacityJSON string `json:"Capacity,omitempty"`
 }
 
@@ -41,7 +37,7 @@ type Bridge struct {
 func (b Bridge) IsAlive() bool { return b.HeartbeatAgeMillis < heartbeatTimeoutMillis() }
 
 // RegisterBridge records a bridge and its addresses. It ends any sessions that an earlier process of the same name left
-// behind.
+// behind. Bridges of 0.7.0 trust the change log only while logged_heartbeat equals heartbeat.
 func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
 	return s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
 		if err := s.endSessions(ctx, tx, entry, `s.bridge = ?`, b.Name); err != nil {

@@ -13,7 +13,7 @@ import (
 const (
 	// fullComparisonInterval bounds how long a change without an entry stays unnoticed, such as a manual edit.
 	fullComparisonInterval = 5 * time.Minute
-	// maxPollInterval is the longest pause of a reader in which no older bridge is expected to start, write and stop.
+	// maxPollInterval is the longest pause after which a reader still relies on the log. See sessionPropagationDelay.
 	maxPollInterval = 10 * time.Second
 	// restoreLoadPeriod is how long a restore may continue to replace tables after it was noticed.
 	restoreLoadPeriod = 30 * time.Minute
@@ -162,9 +162,6 @@ func (s *Store) followLog(ctx context.Context, c *ChangeCursor) (Changes, error)
 		return Changes{}, err
 	}
 
-	if page.hasOlderBridge { // Its last transactions can commit after its row is gone.
-		c.expectUnloggedWrites(changeCommitTimeout)
-	}
 	if page.restoreAge < restoreLoadPeriod {
 		c.expectUnloggedWrites(restoreLoadPeriod - page.restoreAge)
 	}

@@ -26,10 +26,10 @@ const (
 	settledChangeQuery = `SELECT COALESCE((SELECT id FROM fairlead_change FORCE INDEX (PRIMARY)
  WHERE created < ` + nowExpression + ` - ? ORDER BY id DESC LIMIT 1), 0)`
 	// changesQuery uses the primary key. To save a statement in every poll, it adds a row with the ID 0, which has the
-	// time and the age of the last restore or failover, and whether an older bridge is registered.
+	// time and the age of the last restore or failover.
 	changesQuery = `SELECT 0, l.detected, CAST(` + nowExpression + ` AS SIGNED) - l.detected,
- '', ` + olderBridgeCondition + ` FROM (SELECT ` + lastLossExpression + ` AS detected) l
- UNION ALL SELECT id, nonce, CAST(` + nowExpression + ` AS SIGNED) - created, changed, FALSE
+ '' FROM (SELECT ` + lastLossExpression + ` AS detected) l
+ UNION ALL SELECT id, nonce, CAST(` + nowExpression + ` AS SIGNED) - created, changed
  FROM fairlead_change FORCE INDEX (PRIMARY) WHERE id >= ? LIMIT ?`
 )
 
@@ -53,7 +53,6 @@ type logPage struct {
 	next logPosition
 	// hasLostEntries is true if entries that were read earlier are gone, because of a restore or pruning.
 	hasLostEntries bool
-	hasOlderBridge bool
 	lastRestore    int64
 	restoreAge     time.Duration
 }
@@ -81,14 +80,12 @@ func (s *Store) readChanges(ctx context.Context, kind ChangeKind, from logPositi
 		var entry entryID
 		var ageMillis int64
 		var changed sql.RawBytes
-		var hasOlderBridge bool
-		if err := rows.Scan(&entry.id, &entry.nonce, &ageMillis, &changed, &hasOlderBridge); err != nil {
+		if err := rows.Scan(&entry.id, &entry.nonce, &ageMillis, &changed); err != nil {
 			return err
 		}
 		age := time.Duration(ageMillis) * time.Millisecond
 		if entry.id == 0 {
 			page.lastRestore, page.restoreAge = entry.nonce, age
-			page.hasOlderBridge = hasOlderBridge
 			return nil
 		}
 

@@ -104,7 +104,6 @@ func TestChangeLog_MissesNoChange(t *testing.T) {
 		"a restore of unread writes": testRestoreOfUnreadWrites,
 		"pruning":                    testPrunedLog,
 		"a start after an outage":    testStartAfterOutage,
-		"an older bridge":            testOlderBridge,
 		"a manual edit":              testManualEdit,
 		"a quiet table":              testQuietTable,
 		"a missing log":              testMissingLog,
@@ -217,32 +216,6 @@ func testStartAfterOutage(r *logReader) {
 	r.expectIdle()
 }
 
-// olderHeartbeatSQL is the effect of an older bridge that starts with the name of a current bridge.
-const olderHeartbeatSQL = "UPDATE fairlead_bridge SET heartbeat = heartbeat + 1"
-
-func testOlderBridge(r *logReader) {
-	must.NoError(r.t, r.store.RegisterBridge(r.t.Context(), store.Bridge{Name: "b"}))
-	must.NoError(r.t, r.store.RecordBridgeHeartbeat(r.t.Context(), store.Bridge{Name: "b"}))
-	r.expectIdle()
-
-	r.revokeWithoutEntry() // It can write before it registers.
-	r.db.Exec(r.t, olderHeartbeatSQL)
-	r.expect(everything)
-	r.expect()
-	r.revokeWithoutEntry()
-	r.expect(everything)
-
-	r.db.Exec(r.t, "DELETE FROM fairlead_bridge")
-	r.expect()
-	r.revokeWithoutEntry()
-	r.expect(everything)
-	r.cursor.Age(2*time.Minute, 0)
-	r.expectIdle()
-
-	r.pause = time.Minute // It can start and stop while the reader is disconnected.
-	r.expect(everything)
-}
-
 func testManualEdit(r *logReader) {
 	r.revokeWithoutEntry()
 	r.expectIdle()
@@ -344,10 +317,6 @@ func testSessionEndRevision(r *logReader) {
 
 	if got := endSession(); got.Revision != account.Revision || got.LastSeenAt == 0 {
 		r.t.Errorf("got %+v, want a last-seen time and revision %d", got, account.Revision)
-	}
-	r.db.Exec(r.t, olderHeartbeatSQL)
-	if endSession().Revision == account.Revision {
-		r.t.Error("an older bridge would not read the last-seen time")
 	}
 }
 

@@ -34,7 +34,7 @@ const (
 	continuityQuery = `SELECT COALESCE((SELECT MAX(mark) FROM fairlead_continuity WHERE id = ?), 0),
  (` + lastRestoreQuery + `), ` + lastLossExpression + `,
  COALESCE((SELECT MAX(id) FROM fairlead_continuity WHERE ` + decisionRowCondition + `), ''),
- EXISTS (SELECT 1 FROM fairlead_continuity WHERE ` + awaitedRowCondition + `), ` + olderBridgeCondition
+ EXISTS (SELECT 1 FROM fairlead_continuity WHERE ` + awaitedRowCondition + `)`
 	// requirePrimarySQL uses the primary key, and matches no row.
 	requirePrimarySQL = `UPDATE fairlead_continuity SET mark = mark WHERE id = ''`
 )
@@ -57,7 +57,6 @@ type continuityState struct {
 	// newestDecision is the ID of the last decision of any bridge, or empty.
 	newestDecision  string
 	hasAwaitedMarks bool
-	hasOlderBridge  bool
 }
 
 func (c continuityState) hasMark(mark Mark) bool { return c.counterValue >= mark.Value }
@@ -72,7 +71,7 @@ type sqlRowQuerier interface {
 
 func readContinuity(ctx context.Context, db sqlRowQuerier, counter string) (c continuityState, err error) {
 	err = db.QueryRowContext(ctx, continuityQuery, counter).Scan(&c.counterValue, &c.lastRestore, &c.lastLoss,
-		&c.newestDecision, &c.hasAwaitedMarks, &c.hasOlderBridge)
+		&c.newestDecision, &c.hasAwaitedMarks)
 	if err != nil {
 		return c, fmt.Errorf("cannot check for a database restore: %w", err)
 	}

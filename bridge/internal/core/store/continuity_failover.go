@@ -53,9 +53,6 @@ func (s *Store) raiseContinuityRow(ctx context.Context, tx *sql.Tx, id string, v
 
 // mayBeFailover reports whether the bridges can still prove that no decision was lost together with a mark.
 func (c continuityState) mayBeFailover(lost Mark) bool {
-	if c.hasOlderBridge {
-		return false // That bridge does not track its decisions.
-	}
 	if c.lastRestore != lost.LastRestore {
 		return false // The loss is already recorded as a restore, or it includes the record of a restore.
 	}
@@ -90,7 +87,7 @@ func (s *Store) recordFailover(ctx context.Context, tx *sql.Tx, own Mark, state 
 	return true, s.addAuditEntry(ctx, tx, s.newLossEntry(failoverAction, own))
 }
 
-// awaitedPrefix includes the last restore, so that a restore ends the wait even if an older bridge records it.
+// awaitedPrefix includes the last restore, so that a restore ends the wait whoever records it.
 func awaitedPrefix(lastRestore int64) string { return fmt.Sprintf("awaited-%d-", lastRestore) }
 
 func (s *Store) awaitMark(ctx context.Context, tx *sql.Tx, mark Mark) error {

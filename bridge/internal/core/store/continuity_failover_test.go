@@ -69,7 +69,6 @@ func TestFailover(t *testing.T) {
 		"a decision is lost without a mark":          testDecisionWithoutMark,
 		"a bridge fails together with the database":  testBridgeNeverConfirms,
 		"a bridge ran only during the lost period":   testDecisionOfUnknownBridge,
-		"an older bridge cannot confirm":             testFailoverBesideOlderBridge,
 		"a long loss is a restore":                   testLongLoss,
 		"the record of a restore is lost":            testLostRestoreRecord,
 		"a revocation works without the marks":       testDecisionWithoutTable,
@@ -195,13 +194,6 @@ func testDecisionOfUnknownBridge(t *testing.T, f failoverFixture) {
 	unknown := f.db.Open(t)
 	advanceMark(t, unknown)
 	decide(t, unknown)
-	f.failOver()
-	expectRestores(t, f.db, f.a, 1)
-}
-
-func testFailoverBesideOlderBridge(t *testing.T, f failoverFixture) {
-	must.NoError(t, f.a.RegisterBridge(t.Context(), store.Bridge{Name: "older"}))
-	f.db.Exec(t, "UPDATE fairlead_bridge SET logged_heartbeat = 0")
 	f.failOver()
 	expectRestores(t, f.db, f.a, 1)
 }

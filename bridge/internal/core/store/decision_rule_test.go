@@ -28,7 +28,7 @@ var routineWrites = map[string]string{
 		ReleaseScanLeases SaveTaskLease UnblockNewAccounts UpdateRoleSync UpdateTaskLeases`,
 	"a loop repeats the step": `AdvanceReturn ClearPendingRollback DeleteAccount EndArmoryPauses PruneAuditEntries
 		PruneChanges PruneGroupObjects PruneOperations PrunePreviousStates PruneRollouts PruneTaskLeases PruneTokens
-		RecordFirstPoll ScrubOperations ScrubRollouts UpdateHandover`,
+		RecordFirstPoll UpdateHandover`,
 	"it has no effect before a later decision":     `CreateWave`,
 	"it is history, which an outage can also lose": `AddAuditEntry PutOperations`,
 	"the process has no mark":                      `DropFairleadTables Migrate MigrateWithRetry`,

@@ -72,17 +72,17 @@
 //   - 30 minutes after an entry that was read is gone, because of a restore or of pruning during an outage. A dump
 //     replaces one table at a time, and a random nonce reveals a reused ID.
 //   - 30 minutes after package continuity has detected a restore or a failover, which may have lost no such entry.
-//   - Until a minute after the row of a bridge of 0.5.0 or earlier is gone. Its logged_heartbeat differs from its
-//     heartbeat. A killed bridge's row remains for an hour.
 //   - While the log is missing or unreadable.
 //
-// A reader also reloads everything after a start or ten seconds without a poll, because an older bridge may have run in
-// the meantime. Finally, it compares everything every five minutes. That finds manual edits, commits that took more
-// than a minute, and the writes of an older bridge that started and stopped between two polls. Of the commands, only
+// A reader also reloads everything after a start or ten seconds without a poll. Finally, it compares everything every
+// five minutes. That finds manual edits, and commits that took more than a minute. Of the commands, only
 // "fairlead uninstall" changes these tables directly, and it uses the same store.
 //
 // # Migrations
 //
 // A migration waits only briefly for a table's lock, and is retried until it succeeds. A backup therefore delays a new
 // bridge, but not Clouddriver. No migration alters or drops a cats_* table.
+//
+// Only migrations know an old format (convert*.go). A bridge before versions.Oldest would write such a format again, so
+// Migrate fails while one has a heartbeat. A migration writes only what that release can read, which allows a rollback.
 package store

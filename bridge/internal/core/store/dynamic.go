@@ -30,7 +30,7 @@ type DynamicAccount struct {
 	FailedPlacements                 []string
 	Reason                           string
 	DueAt, CreatedAt, StateChangedAt int64
-	// ReasonCode is the code of Reason. It is empty if an older bridge wrote Reason.
+	// ReasonCode is the code of Reason.
 	ReasonCode reasoncode.Code
 	// PreviousRevision is the revision that agents served before the last change. It is 0 if there is no such revision,
 	// and is reset to 0 once an agent serves the current revision.

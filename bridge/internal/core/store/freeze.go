@@ -10,14 +10,13 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// managerActorPrefix starts the actor column of a freeze that a manager role has set. Releases up to 0.4.0 only display
-// that column.
+// managerActorPrefix starts the actor column of a freeze that a manager role has set.
 const managerActorPrefix = "manager/"
 
 // Freeze is a row of fairlead_freeze: a temporary block on changes to the accounts that match Pattern.
 type Freeze struct {
 	Pattern, Reason, Actor string
-	// IsSetByManager is false if an operator, or a bridge of 0.4.0 or earlier, has set the freeze.
+	// IsSetByManager is false if the freeze counts as an operator's.
 	IsSetByManager bool
 	// ExpiresAt is when the freeze expires, and CreatedAt is when it was set. Both are in Unix milliseconds.
 	ExpiresAt, CreatedAt int64

@@ -30,7 +30,6 @@ var (
 		name: "versions of group objects", indexName: "grp_version_idx", usesCoveringIndex: true,
 		text: `SELECT object, scaled, stale, told FROM fairlead_group_object FORCE INDEX (grp_version_idx) WHERE grp = ?`,
 	}
-	// The sums also change if an older bridge writes an object.
 	deliveryRevisionsStmt = statement{
 		name: "revisions of group deliveries", indexName: "grp_version_idx", usesCoveringIndex: true,
 		text: `SELECT grp, CONCAT_WS(' ', COUNT(*), SUM(told), SUM(stale), SUM(scaled + 1))

@@ -65,7 +65,7 @@ func (s *Store) UpdateGroupState(ctx context.Context, group string, keys []strin
 	return nil
 }
 
-// lockGroupState also locks the objects, because older bridges and key rotations write them without the group's lock.
+// lockGroupState also locks the objects, because key rotations write them without the group's lock.
 func lockGroupState(ctx context.Context, tx *sql.Tx, group string, keys []string) (d GroupDelivery, err error) {
 	if _, err := tx.ExecContext(ctx, lockDeliveryStmt.text, group); err != nil {
 		return d, err

@@ -73,10 +73,6 @@ func testRolloutOwnership(t *testing.T, d *storetest.DB) {
 		owned, err := s.SaveRollout(ctx, save)
 		check("only the save with the higher sequence is stored", owned, save.SaveSequence == c.SaveSequence, err)
 	}
-	insertLegacyMemberResults(t, d, "1", map[string]string{"a": "", "b": ""})
-	if parts, err := s.LegacyMemberResults(ctx, "1"); err != nil || len(parts) != 2 || parts[0].ErrorMessage != "" {
-		t.Errorf("%+v, %v", parts, err)
-	}
 	if abandoned, err := s.AbandonedRollouts(ctx, time.Hour); err != nil || len(abandoned) != 0 {
 		t.Errorf("%+v, %v", abandoned, err)
 	}

@@ -8,12 +8,15 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/pressly/goose/v3"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/versions"
 )
 
 // migrations has the migrations of both dialects. A new migration needs a file with the same version in each directory.
@@ -85,12 +88,16 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	if err := s.repairSchemaVersionTable(ctx); err != nil {
 		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", err)
 	}
-	results, err := provider.Up(ctx)
-	if partial := (*goose.PartialError)(nil); errors.As(err, &partial) && len(partial.Applied) == 0 &&
-		isAlreadyExists(err) {
-		if err = s.completeInterruptedMigration(ctx, db, files, partial.Failed.Source); err == nil {
-			results, err = provider.Up(ctx)
-		}
+	if err := s.checkRunningBridges(ctx); err != nil {
+		return fmt.Errorf("cannot use the fairlead_* tables: %w", withPostgresFix(err))
+	}
+	err = s.migrateUpTo(ctx, provider, db, files, conversionVersion-1)
+	isConversion := func(source *goose.Source) bool { return source.Version == conversionVersion }
+	if err == nil && slices.ContainsFunc(provider.ListSources(), isConversion) {
+		err = s.convertRows(ctx)
+	}
+	if err == nil {
+		err = s.migrateUpTo(ctx, provider, db, files, math.MaxInt64)
 	}
 	switch {
 	case err != nil && (isSchemaMismatch(err) || strings.Contains(err.Error(), "missing (out-of-order) migration")):
@@ -102,10 +109,41 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	case err != nil:
 		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", withPostgresFix(err))
 	}
+	return nil
+}
+
+// checkRunningBridges returns an error while a bridge runs that is too old to share the database with this one.
+func (s *Store) checkRunningBridges(ctx context.Context) error {
+	exists, err := s.tableExists(ctx, "fairlead_bridge")
+	if err != nil || !exists {
+		return err
+	}
+	bridges, err := s.RunningBridges(ctx)
+	if err != nil {
+		return err
+	}
+	for _, b := range bridges {
+		if err := versions.CheckPeer("bridge "+b.Name, b.Version); err != nil {
+			return fmt.Errorf("%w, or stop it", err)
+		}
+	}
+	return nil
+}
+
+// migrateUpTo applies the pending SQL migrations up to a version.
+func (s *Store) migrateUpTo(ctx context.Context, provider *goose.Provider, db *sql.DB, files fs.FS,
+	version int64) error {
+	results, err := provider.UpTo(ctx, version)
+	partial, isPartial := errors.AsType[*goose.PartialError](err)
+	if isPartial && len(partial.Applied) == 0 && isAlreadyExists(err) {
+		if err = s.completeInterruptedMigration(ctx, db, files, partial.Failed.Source); err == nil {
+			results, err = provider.UpTo(ctx, version)
+		}
+	}
 	for _, r := range results {
 		s.log.Info("migration applied", "migration", r.Source.Path, "duration", r.Duration)
 	}
-	return nil
+	return err
 }
 
 // repairSchemaVersionTable lets goose add rows to schemaVersionTable. It advances the table's sequence, and inserts the

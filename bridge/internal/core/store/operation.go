@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -22,10 +23,10 @@ type Operation struct {
 	// Execution is the value of Orca's execution header, which usually has the form "execution:stage:task".
 	Execution string
 	// Application is the Spinnaker application that requested the operation. Group is the group through which the
-	// operation reached Account. Both are empty in rows of older bridges.
+	// operation reached Account. Both can be empty.
 	Application, Group string
 	Bridge             string
-	// Agent identifies the agent process. AgentName is the agent's name, and is empty in rows of older bridges.
+	// Agent identifies the agent process. AgentName is the agent's name, and can be empty.
 	Agent, AgentName string
 	// Age is how long ago the operation started, at the time that it is stored. The database subtracts Age from its own
 	// clock to compute Started, the start time in Unix milliseconds.
@@ -40,13 +41,21 @@ type Operation struct {
 	Outcome string
 	Reason  string
 	// ObjectKeys has the key of each object of a mutation, one per line. An empty kind, namespace or name is unknown.
-	// The field is empty in rows of older bridges. Unlike Target, which is for display, it is used for decisions.
+	// Unlike Target, which is for display, it is used for decisions.
 	ObjectKeys string `json:"-"`
 	// Digest is the SHA-256 of a change's manifests or command, or nil if unknown.
 	Digest []byte
 	// SecretFree is true if the operation is known not to touch a Secret. If it is false, Reason may quote Secret data
 	// and is redacted when the row is read.
 	SecretFree bool
+}
+
+// redactedReason returns o.Reason, redacted if the operation may have touched a Secret.
+func (o *Operation) redactedReason() string {
+	if o.SecretFree || !redact.MayHaveTouchedSecret(o.Verb, o.Target) {
+		return o.Reason
+	}
+	return redact.HistoryReason(o.Outcome, o.Reason)
 }
 
 // HasSucceeded reports whether the operation is known to have succeeded.

@@ -54,11 +54,9 @@ func testOperationFilters(t *testing.T, d *storetest.DB) {
 		list[i].Mutation = true
 	}
 	must.NoError(t, s.PutOperations(t.Context(), list))
-	insertOldOperations(t, d, "'old', 'apply', 'n/Deployment shop', 'succeeded', '', 1")
-	d.Exec(t, "UPDATE fairlead_operation SET execution = '01X:scale:1' WHERE id = 'old'")
 
 	for execution, want := range map[string]string{
-		"01X": "a b c old", "01X:deploy": "a b", "01X:deploy:1": "a", "01X:scale:1": "old", "01": "", "deploy": "",
+		"01X": "a b c", "01X:deploy": "a b", "01X:deploy:1": "a", "01": "", "deploy": "",
 		"%": "", "01_": "", "01X:%": "", `0_%\`: "e", longExecution: "f", longExecution[:36]: "f",
 	} {
 		if got := matchingIDs(t, s, store.OperationFilter{Execution: execution}); got != want {
@@ -66,7 +64,7 @@ func testOperationFilters(t *testing.T, d *storetest.DB) {
 		}
 	}
 	for filter, want := range map[store.OperationFilter]string{
-		{Application: "shop"}:     "a b old",
+		{Application: "shop"}:     "a b",
 		{Application: "platform"}: "b",
 		{Application: "sho_"}:     "",
 		{Group: "prod"}:           "a",

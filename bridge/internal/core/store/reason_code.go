@@ -10,7 +10,7 @@ import (
 )
 
 // encodeReasonCode returns the column value for the code of a message. The value includes the message's checksum,
-// because bridges of 0.3.0 and earlier update the message and leave the code as it is.
+// which bridges of 0.7.0 require.
 func encodeReasonCode(code reasoncode.Code, message string) sql.NullString {
 	return sql.NullString{String: fmt.Sprintf("%s/%08x", code, crc32.ChecksumIEEE([]byte(message))), Valid: code != ""}
 }

@@ -16,8 +16,7 @@ type Rejection struct {
 	Agent, Reason             string
 	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
 	LoadFailure reasoncode.Code
-	// Verdict is WaitingForHandover or DeclarationRejected. It is empty for a load failure, and in the rows of
-	// bridges of 0.6.0 and earlier.
+	// Verdict is WaitingForHandover or DeclarationRejected. It is empty for a load failure.
 	Verdict reasoncode.Code
 	// Instance is the ID of the agent's process. It is set only with Verdict.
 	Instance string

@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // Rollout is a row of fairlead_group_change: one change that is applied to the members of a group in waves.
 type Rollout struct {
 	ID, Group, Verb, Target, User string
-	// TargetKey is the key of the object that Target names. It is empty in rows of older bridges.
+	// TargetKey is the key of the object that Target names.
 	TargetKey string
 	// ExecutionHeader is the value of Orca's execution header. PipelineExecutionID is the first part of that value,
 	// which identifies the
@@ -34,7 +33,7 @@ type Rollout struct {
 	IsProgressOnly bool
 	// StopReason is set when a stop has been requested. The owner must then stop the rollout.
 	StopReason string
-	// StopCode is the code of StopReason. It is empty if an older bridge requested the stop.
+	// StopCode is the code of StopReason.
 	StopCode reasoncode.Code
 	// SupersededBy is the ID of the newer rollout that has requested the stop, if any. Release 0.6.0 did not store it.
 	SupersededBy string
@@ -46,13 +45,6 @@ type Rollout struct {
 	// Age is the time since the rollout started, and HeartbeatAge is the time since its last write, by the database's
 	// clock.
 	Age, HeartbeatAge time.Duration
-}
-
-// LegacyMemberResult is the result of a rollout on one member of the group, in the format that release 0.2.0 stored.
-type LegacyMemberResult struct {
-	Account string
-	// Problem is empty if the change succeeded on the account.
-	ErrorMessage string
 }
 
 // CreateRollout stores a rollout that started r.Age ago, and the keys of the objects that it changes. It is idempotent.
@@ -124,15 +116,13 @@ func (s *Store) HeartbeatRollout(ctx context.Context, id, owner string) (owned b
 // TakeOverRollout transfers an unfinished rollout from previousOwner to owner. It reports false if another process took
 // over first.
 //
-// The column redacted_by records whether Secret data was redacted from the row: it equals the owner column if every
-// owner so far has redacted its writes. Older bridges neither redact nor update redacted_by. Once such a bridge has
-// owned the rollout, the two columns differ permanently.
+// Bridges of 0.7.0 redact a rollout again unless redacted_by equals owner.
 func (s *Store) TakeOverRollout(ctx context.Context, id, previousOwner, owner, bridge, state string) (owned bool,
 	err error) {
 	return s.updateRollout(ctx,
-		`redacted_by = IF(redacted_by = ?, ?, ''), owner = ?, bridge = ?, state = ?
+		`redacted_by = ?, owner = ?, bridge = ?, state = ?
  WHERE id = ? AND owner = ? AND state IN ('running', 'interrupted')`,
-		previousOwner, owner, owner, bridge, state, id, previousOwner)
+		owner, owner, bridge, state, id, previousOwner)
 }
 
 const updateRolloutSQL = `UPDATE fairlead_group_change SET version = version + 1, seen = ` + nowExpression + `, `
@@ -152,28 +142,6 @@ func (s *Store) updateRolloutProgress(ctx context.Context, clauses string, args 
 		return false, fmt.Errorf("cannot store rollout progress: %w", err)
 	}
 	return n > 0, nil
-}
-
-// LegacyMemberResults returns the results of the members that have finished a rollout. If an older bridge wrote the
-// results and the rollout may have touched a Secret, the error messages are redacted.
-func (s *Store) LegacyMemberResults(ctx context.Context, id string) (results []LegacyMemberResult, err error) {
-	err = s.eachRow(ctx, `SELECT p.account, p.problem, c.verb, c.target, c.redacted_by = c.owner
- FROM fairlead_group_part p JOIN fairlead_group_change c ON c.id = p.id WHERE p.id = ?`, []any{id},
-		func(rows *sql.Rows) error {
-			var p LegacyMemberResult
-			var verb, target string
-			var redacted bool
-			err := rows.Scan(&p.Account, &p.ErrorMessage, &verb, &target, &redacted)
-			if !redacted && redact.MayHaveTouchedSecret(verb, target) {
-				p.ErrorMessage = redact.MemberError(p.ErrorMessage)
-			}
-			results = append(results, p)
-			return err
-		})
-	if err != nil {
-		return nil, fmt.Errorf("cannot read rollout data: %w", err)
-	}
-	return results, nil
 }
 
 // These SQL fragments select a rollout's encrypted command, output and detail, with NULL for each omitted column.
@@ -216,19 +184,15 @@ func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 	args ...any) (list []Rollout, err error) {
 	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves,
  plan, seq, stop_reason, COALESCE(stop_code, ''), COALESCE(superseded_by, ''),
- `+blobs+`, redacted_by = owner, began, COALESCE(target_key, ''),
+ `+blobs+`, began, COALESCE(target_key, ''),
  CAST(`+nowExpression+` AS SIGNED) - began, CAST(`+nowExpression+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
 		func(rows *sql.Rows) error {
 			var r Rollout
 			var age, heartbeatAge int64
-			var redacted bool
 			err := rows.Scan(&r.ID, &r.Group, &r.Verb, &r.Target, &r.User, &r.ExecutionHeader, &r.PipelineExecutionID,
 				&r.TaskID, &r.Bridge, &r.Owner, &r.State, &r.StartedWaveCount, &r.Plan, &r.SaveSequence, &r.StopReason,
 				&r.StopCode, &r.SupersededBy, &r.EncryptedCommand, &r.EncryptedOutput,
-				&r.EncryptedDetail, &redacted, &r.StartedAt, &r.TargetKey, &age, &heartbeatAge)
-			if !redacted && redact.MayHaveTouchedSecret(r.Verb, r.Target) {
-				r.Plan = redactPlan(r.Plan)
-			}
+				&r.EncryptedDetail, &r.StartedAt, &r.TargetKey, &age, &heartbeatAge)
 			r.Age, r.HeartbeatAge = time.Duration(age)*time.Millisecond, time.Duration(heartbeatAge)*time.Millisecond
 			list = append(list, r)
 			return err
@@ -239,15 +203,13 @@ func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 	return list, nil
 }
 
-// PruneRollouts deletes at most limit rollouts that are older than age. It deletes their member results first.
+// PruneRollouts deletes at most limit rollouts that are older than age.
 func (s *Store) PruneRollouts(ctx context.Context, age time.Duration, limit int) error {
 	old, err := collectStrings(s.db.QueryContext(ctx, `SELECT id FROM fairlead_group_change WHERE began < `+nowExpression+` - ? LIMIT ?`,
 		age.Milliseconds(), limit))
 	for _, id := range old {
-		for _, table := range []string{"fairlead_group_part", "fairlead_group_change"} {
-			if err == nil {
-				_, err = s.db.ExecContext(ctx, `DELETE FROM `+table+` WHERE id = ?`, id)
-			}
+		if err == nil {
+			_, err = s.db.ExecContext(ctx, `DELETE FROM fairlead_group_change WHERE id = ?`, id)
 		}
 	}
 	if err == nil {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -93,16 +92,6 @@ func (s *Store) RolloutsOfObjects(ctx context.Context, group string, objects []s
  ORDER BY began DESC, id LIMIT ?`}.render("fairlead_group_target", "?", len(objects)), append(args, limit)...)
 }
 
-// LegacyRollouts returns up to limit rollouts of release 0.2.0 whose target has one of the names, newest first. These
-// rollouts have no rows in fairlead_group_target, so the query scans the journal.
-func (s *Store) LegacyRollouts(ctx context.Context, names []string, limit int) ([]Rollout, error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
-	return s.queryRollouts(ctx, selectNoBlobs, statement{text: `WHERE detail IS NULL AND ` + legacy.TargetNameSQL +
-		` IN ({list}) ORDER BY began DESC, id LIMIT ?`}.render("", "?", len(names)), append(toArgs(names), limit)...)
-}
-
 // RolloutSignals holds what other bridges have recorded about a running rollout: whether a stop was requested, and when
 // Orca last polled its task.
 type RolloutSignals struct {
@@ -178,8 +167,7 @@ func (s *Store) RecordTaskPolls(ctx context.Context, tasks []string) error {
 	return nil
 }
 
-// pruneGroupTargetsAndTaskPolls deletes old rows of fairlead_group_target and fairlead_task_poll. It selects the rows
-// by their own age, because older bridges delete rollouts without deleting these rows.
+// pruneGroupTargetsAndTaskPolls deletes old rows of fairlead_group_target and fairlead_task_poll.
 func (s *Store) pruneGroupTargetsAndTaskPolls(ctx context.Context, age time.Duration) error {
 	const maxRows = 10_000
 	for _, rows := range []string{"fairlead_group_target WHERE began", "fairlead_task_poll WHERE polled"} {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -20,10 +19,8 @@ const summaryColumns = `grp, verb, target, COALESCE(target_key, '')`
 
 // These conditions find a reason code in the JSON of a plan. A message cannot match, because its quotes are escaped.
 const (
-	isPaused = `(plan LIKE '%"reasonCode":"` + string(reasoncode.Paused) + `"%' OR ` +
-		legacy.PausedRolloutSQL + `)`
-	hasEarlierFailure = `(plan LIKE '%"reasonCode":"` + string(reasoncode.FailedEarlier) + `"%' OR ` +
-		legacy.FailedEarlierSQL + `)`
+	isPaused          = `plan LIKE '%"reasonCode":"` + string(reasoncode.Paused) + `"%'`
+	hasEarlierFailure = `plan LIKE '%"reasonCode":"` + string(reasoncode.FailedEarlier) + `"%'`
 )
 
 // isOrphaned matches a running command or sync that has had no heartbeat for rollout.OwnerHeartbeatTimeout. Without a
@@ -55,9 +52,8 @@ func (s *Store) SucceededRollouts(ctx context.Context, startedAfter int64) ([]Ro
 		startedAfter, RollbackVerb)
 }
 
-// hasFailedMembers matches the plan of a partial rollout in which members failed, and were not only skipped. Release
-// 0.2.0 stored no phases, so all of its partial rollouts match.
-const hasFailedMembers = `(plan LIKE '%"phase":"failed"%' OR plan NOT LIKE '%"phase":"%')`
+// hasFailedMembers matches the plan of a partial rollout in which members failed, and were not only skipped.
+const hasFailedMembers = `plan LIKE '%"phase":"failed"%'`
 
 // HaltedOrFailedRollouts is like HaltedRollouts, but also returns the partial rollouts in which members failed.
 func (s *Store) HaltedOrFailedRollouts(ctx context.Context, window time.Duration, limit int) ([]RolloutSummary, error) {

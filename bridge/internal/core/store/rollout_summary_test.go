@@ -33,12 +33,9 @@ func testPartialRolloutSummaries(t *testing.T, d *storetest.DB) {
 		{ID: "failed", State: "partial", Plan: plan(rollout.Failed, "", "")},
 		{ID: "skipped", State: "partial", Plan: plan(rollout.Skipped, reasoncode.Disconnected,
 			`failed earlier in this pipeline, "reasonCode":"FailedEarlier"`)},
-		{ID: "excluded", State: "partial", Plan: plan(rollout.Skipped, "", "failed earlier in this pipeline")},
 		{ID: "reworded", State: "partial", Plan: plan(rollout.Skipped, reasoncode.FailedEarlier, "any text")},
 		{ID: "paused", State: "running", Plan: running(reasoncode.Paused, "any text")},
-		{ID: "old-paused", State: "running", Plan: running("", "paused: Orca does not poll")},
 		{ID: "waiting", State: "running", Plan: running(reasoncode.WaitingForRollout, "paused")},
-		{ID: "legacy", State: "partial", Plan: `{"waves":[["a","b"]]}`},
 	} {
 		r.Group, r.Verb, r.Target, r.EncryptedCommand = "eu", "deploy", r.ID, []byte("command")
 		must.NoError(t, s.CreateRollout(ctx, r))
@@ -53,10 +50,10 @@ func testPartialRolloutSummaries(t *testing.T, d *storetest.DB) {
 		return strings.Join(names, " ")
 	}
 	for want, got := range map[string]string{
-		"old-paused paused stopped":                        targets(s.HaltedRollouts(ctx, time.Hour, 10)),
-		"complete excluded failed legacy reworded skipped": targets(s.SucceededRollouts(ctx, 0)),
-		"failed legacy old-paused paused stopped":          targets(s.HaltedOrFailedRollouts(ctx, time.Hour, 10)),
-		"complete skipped":                                 targets(s.RolloutsWithoutFailures(ctx, 0)),
+		"paused stopped":                   targets(s.HaltedRollouts(ctx, time.Hour, 10)),
+		"complete failed reworded skipped": targets(s.SucceededRollouts(ctx, 0)),
+		"failed paused stopped":            targets(s.HaltedOrFailedRollouts(ctx, time.Hour, 10)),
+		"complete skipped":                 targets(s.RolloutsWithoutFailures(ctx, 0)),
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)

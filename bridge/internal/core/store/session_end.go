@@ -62,24 +62,19 @@ func (s *Store) endSessions(ctx context.Context, tx *sql.Tx, entry changeEntry, 
 // heartbeat is recent unless the bridge is dead.
 func (s *Store) deleteServedAccounts(ctx context.Context, tx *sql.Tx, condition string,
 	args ...any) ([]servedAccount, error) {
-	var hasOlderBridge bool
-	rows, err := tx.QueryContext(ctx, `SELECT s.account, s.session, CAST(`+nowExpression+` AS SIGNED) - s.since, `+
-		olderBridgeCondition+` FROM fairlead_session s WHERE `+condition, args...)
+	rows, err := tx.QueryContext(ctx, `SELECT s.account, s.session, CAST(`+nowExpression+` AS SIGNED) - s.since
+ FROM fairlead_session s WHERE `+condition, args...)
 	if err != nil {
 		return nil, err
 	}
 	ended, err := scanList(rows, func(r *servedAccount) []any {
-		return []any{&r.account, &r.session, &r.ageMillis, &hasOlderBridge}
+		return []any{&r.account, &r.session, &r.ageMillis}
 	})
 	if err != nil || len(ended) == 0 {
 		return nil, err
 	}
 
-	// A new revision makes every bridge reload the account, but older bridges read the time in no other case.
-	assignments := `last_seen = GREATEST(a.last_seen, b.heartbeat)`
-	if hasOlderBridge {
-		assignments += `, revision = ` + nextRevisionExpression
-	}
+	const assignments = `last_seen = GREATEST(a.last_seen, b.heartbeat)`
 	// With outdated statistics, a plain join can start at a bridge and read all of its sessions.
 	updateSQL := s.pick(`UPDATE fairlead_session s STRAIGHT_JOIN fairlead_account a ON a.name = s.account
  STRAIGHT_JOIN fairlead_bridge b ON b.name = s.bridge SET `+assignments+` WHERE `,

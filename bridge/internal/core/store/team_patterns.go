@@ -42,7 +42,7 @@ func decodePatterns(column string) (accounts, team, manager []string, err error)
 	return accounts, team, manager, err
 }
 
-// ownAccountsOnlyMarker stores Agent.OwnAccountsOnly. To older bridges, it is a pattern that matches no account.
+// ownAccountsOnlyMarker stores Agent.OwnAccountsOnly. As a pattern, it matches no account.
 const ownAccountsOnlyMarker = "limit/own-accounts"
 
 // encodePatterns returns the patterns column of an agent.

@@ -16,8 +16,7 @@ type Token struct {
 	AccountPatterns []string
 	// IssuerPatterns are the account patterns of the team that created the token, or nil if no team did.
 	IssuerPatterns []string
-	// ManagerPatterns are the account patterns of the team-manager or account-manager that created the token. Releases
-	// up to 0.5.0 did not record them.
+	// ManagerPatterns are the account patterns of the team-manager or account-manager that created the token.
 	ManagerPatterns []string
 	Description     string
 	// MaxUses is how many distinct agent public keys may enroll with the token; 0 means no limit. UseCount is how many

@@ -219,8 +219,7 @@ func (c *Checker) awaitChange(ctx context.Context, step plan.Step, last objectSt
 	o := c.readHealth(ctx, step, last.resourceVersion, time.Until(until))
 	hasNewVersion := o.resourceVersion != "" && o.resourceVersion != last.resourceVersion
 	if o.isProgressing() && !hasNewVersion {
-		// Sleep to avoid a busy loop. The read returns immediately if the agent is disconnected or too old to support
-		// watching.
+		// Sleep to avoid a busy loop. The read returns immediately if the agent is disconnected.
 		_ = backoff.Sleep(ctx, member.RetryInterval-time.Since(start)) // The caller checks ctx.
 	}
 	return o

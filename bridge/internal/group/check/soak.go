@@ -172,7 +172,7 @@ func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.
 			return rollout.Result{Code: rollout.Success}
 		}
 
-		// Poll if the agent is too old to support watching, and therefore returned the same version immediately.
+		// Avoid a busy loop if the read returned the same version immediately.
 		if version == previous {
 			if err := backoff.Sleep(ctx, min(member.RetryInterval-time.Since(start), time.Until(end))); err != nil {
 				return interruptedCheck()

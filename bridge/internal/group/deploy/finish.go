@@ -190,7 +190,7 @@ func (c *coordinator) rollBackIfStopped(ctx context.Context, res executionResult
 	res.errorMessage += "\n" + res.rollbackMessage
 	if c.skipLastWaveHealthCheck { // Only a plugin that sends single commands sets this field.
 		res.errorMessage += fmt.Sprintf("\nearlier commands of this stage were not rolled back, such as the "+
-			`delete of a recreated resource; see "fairlead group show %s", and upgrade the plugin to roll back `+
+			`delete of a recreated resource; see "fairlead group show %s". Only the plugin's rollout feature rolls back `+
 			"whole stages", shell.Quote(c.Spec.Name))
 	}
 	return res, nil

@@ -76,13 +76,13 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 	}
 	req.Members = journal.WithoutExcluded(members, req.earlierStages.ExcludedMembers)
 	req.SetSharedPlan(p, existing)
-	// An old plugin reads the source capacity and a Service's selector from one member, which may have its own values.
+	// Clouddriver has read the source capacity and a Service's selector from one member, which may have its own values.
 	if r.Substitute && req.resumable && existing == nil && slices.ContainsFunc(p.Steps, copiesLiveFields) {
-		err = errors.New("with substitution, traffic management and use-source-capacity need a newer plugin; " +
-			"upgrade the plugin")
+		err = errors.New("with substitution, traffic management and use-source-capacity need the plugin's " +
+			"rollout feature; run \"fairlead doctor\"")
 	} else if req.resumable && req.HasVerification() {
-		// An old plugin sends each manifest separately, so the Job could not stop the rollout of the others.
-		err = errors.New("annotation fairlead.io/verify needs a newer plugin; upgrade the plugin")
+		// Clouddriver sends each manifest separately, so the Job could not stop the rollout of the others.
+		err = errors.New(`annotation fairlead.io/verify needs the plugin's rollout feature; run "fairlead doctor"`)
 	} else {
 		err = req.Substitute(ctx, d.Directory, existing)
 	}

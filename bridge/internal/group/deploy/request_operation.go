@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/annotations"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/kubectl"
@@ -198,7 +197,7 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 	}
 	// Orca's strategies disable every old ReplicaSet of any member, so the other members have nothing to change.
 	for _, p := range m.GetPlans() {
-		if p.GetTargetNotFound() || legacy.IsTargetNotFound(p.GetError()) {
+		if p.GetTargetNotFound() {
 			r.Plans[p.GetMember()] = planset.MemberPlan{Plan: &plan.Plan{}}
 		}
 	}

@@ -158,7 +158,6 @@ func (c *coordinator) resolveUndo(ctx context.Context) (members, notes []string,
 	}
 	c.tracker.detail.UndoRevisions = revisions
 	c.tracker.detail.UndoReleasesBack = request.ReleasesBack
-	c.tracker.detail.IsPartialUndo = len(members) < len(c.Members)
 	return members, c.describeUndo(resolved, len(revisions)), c.setUndoPlans(ctx, revisions)
 }
 

@@ -108,8 +108,7 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-rollout.DeadlineMargin {
 		return rollout.WavePlan{}, reasoncode.SoakTooLong.Wrap(fmt.Errorf(
 			"the soak times add up to %s, but the command times out after %s and needs %s to save its result; "+
-				`use a longer --timeout with "fairlead kubectl", set a shorter soak in the group's waves, or upgrade a `+
-				"plugin of version 0.2.0 or earlier",
+				`use a longer --timeout with "fairlead kubectl", or set a shorter soak in the group's waves`,
 			totalSoak, p.timeout.Round(time.Second), rollout.DeadlineMargin))
 	}
 	return result, nil

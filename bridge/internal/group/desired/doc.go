@@ -14,8 +14,8 @@
 //
 // A deploy merges its manifest into the patched one with kubectl's three-way merge (kept.go). The objects that the
 // rollout recorded for its rollback, in up to 20 members, then show which of the remaining fields still exist. An undo,
-// an edit or a direct delete therefore needs no rule of its own. The row has the same form as after a patch, so a
-// bridge of release 0.5.0 syncs it correctly. A sync records the unpatched manifest as last applied, so later deploys
+// an edit or a direct delete therefore needs no rule of its own. The row has the same form as after a patch.
+// A sync records the unpatched manifest as last applied, so later deploys
 // treat that member like the others.
 //
 // With server-side apply, a sync would own the patched fields, and the next deploy would remove them only from that

@@ -26,7 +26,7 @@ func (j *Journal) EncryptJSON(id string, value any) ([]byte, error) {
 }
 
 // EncryptDetail is like EncryptJSON, but compresses the detail, because a rollout writes it with each save and its
-// members have mostly the same fingerprints. Other columns are not compressed, because release 0.2.0 reads them.
+// members have mostly the same fingerprints.
 func (j *Journal) EncryptDetail(id string, detail Detail) ([]byte, error) {
 	content, err := j.Previous.Codec.Encode(detail)
 	if err != nil { // The detail exceeds the limits of the codec.

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
@@ -48,19 +47,10 @@ func (r *Record) Event(report *rollback.Report) *history.Event {
 		ChangesManifests: r.Detail.ObjectsMarkedOutdated,
 		UndoReleasesBack: r.Detail.UndoReleasesBack, KeepsPodTemplates: r.Detail.KeepsPodTemplates,
 		IsRollbackDue: report == nil && r.Detail.AutoRollback && NeedsRollback(r.Row)}
-	if r.Summary.State == nil { // Release 0.2.0 stored the rollout.
-		e.WriteSet, e.Details = map[string]string{KeysOf("", r.Row.Target): ""}, nil
+	if r.Detail.WriteSet == nil && r.Row.EncryptedDetail == nil { // Without a detail, only the main object is known.
+		e.WriteSet = map[string]string{r.Row.TargetKey: ""}
 	}
 	return e
-}
-
-// KeysOf returns the object keys of a row. For a row of an older bridge, it returns the key in the row's target.
-func KeysOf(stored, target string) string {
-	if stored != "" {
-		return stored
-	}
-	kind, namespace, name := legacy.ParseTarget(target)
-	return kube.Ref{Kind: kind, Namespace: namespace, Name: name}.Key()
 }
 
 // listRollouts runs a query, and returns its rows with their rollbacks.
@@ -161,7 +151,7 @@ func (j *Journal) VisitRollouts(ctx context.Context, group string, objects []his
 			return err
 		}
 	}
-	return j.visitLegacyRollouts(ctx, objects, visitOnce)
+	return nil
 }
 
 // LoadTimeline returns the rollouts of an object that include any of the members.
@@ -286,7 +276,7 @@ func newOperationEvent(op store.Operation) *history.Event {
 	if op.HasSucceeded() {
 		e.Outcome = rollout.Complete
 	}
-	for key := range strings.FieldsFuncSeq(KeysOf(op.ObjectKeys, op.Target), func(r rune) bool { return r == '\n' }) {
+	for key := range strings.FieldsFuncSeq(op.ObjectKeys, func(r rune) bool { return r == '\n' }) {
 		e.WriteSet[key] = ""
 	}
 	return e

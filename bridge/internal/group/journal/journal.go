@@ -13,13 +13,14 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // QueryTimeout limits one query of the journal, or a short sequence of queries.
 const QueryTimeout = 10 * time.Second
 
-// TTL is how long rollouts stay in the journal. For older releases, an undo depends on the members' revisions.
+// TTL is how long rollouts stay in the journal. After that, an undo depends on the members' revisions.
 const TTL = 7 * 24 * time.Hour
 
 // StateInterrupted is the journal's state for a rollout whose owner has stopped writing heartbeats. Such a rollout can
@@ -57,10 +58,8 @@ type Store interface {
 		limit int) ([]store.Rollout, error)
 	MutatingOperations(ctx context.Context, f store.OperationFilter,
 		after store.OperationCursor) ([]store.Operation, error)
-	LegacyRollouts(ctx context.Context, names []string, limit int) ([]store.Rollout, error)
 	ConcurrentRollouts(ctx context.Context, objects []string, window time.Duration) ([]store.Rollout, error)
 	AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error)
-	LegacyMemberResults(ctx context.Context, id string) ([]store.LegacyMemberResult, error)
 	PruneRollouts(ctx context.Context, age time.Duration, limit int) error
 }
 
@@ -143,20 +142,16 @@ func (j *Journal) decodeRecord(ctx context.Context, row store.Rollout,
 	decodeDetail func(*Detail) error) (*Record, error) {
 	r := &Record{Row: row}
 	err := json.Unmarshal([]byte(row.Plan), &r.Summary)
-	switch {
-	case err != nil:
-	case r.Summary.State == nil:
-		err = j.convertLegacyRecord(ctx, r)
-	case len(row.EncryptedDetail) > 0:
+	if err == nil && r.Summary.State != nil && len(row.EncryptedDetail) > 0 {
 		err = decodeDetail(&r.Detail)
-		fallthrough
-	default:
-		r.State = *r.Summary.State
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read rollout %s of group %s: %w", row.ID, row.Group, err)
 	}
-	r.completeReasonCodes()
+	r.State = rollout.State{StartedWaveCount: row.StartedWaveCount, Outcome: rollout.Outcome(row.State)}
+	if r.Summary.State != nil { // The row of a rollback has no state.
+		r.State = *r.Summary.State
+	}
 	return r, nil
 }
 

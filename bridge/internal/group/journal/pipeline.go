@@ -48,7 +48,7 @@ func (j *Journal) LoadPipelineState(ctx context.Context, group, except string) (
 	}
 	s.ExcludedMembers, s.NotYetHealthy = map[string]rollout.Problem{}, map[string]bool{}
 	// Count only one rollout for each Orca task, because further rollouts of the same task come from a restarted stage.
-	// Older plugins are an exception: they send each command as a separate rollout, so all of their rollouts count.
+	// A plugin without its rollout feature sends each command as a separate rollout, so all of those count.
 	restarted := map[string]bool{store.TruncateExecutionHeader(execution): except != ""}
 	for _, row := range rows {
 		isOperation := row.TaskID != "" && strings.Contains(row.ExecutionHeader, ":")

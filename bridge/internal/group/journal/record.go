@@ -19,14 +19,11 @@ import (
 
 // This file defines how a rollout is stored in the journal.
 
-// Summary is the JSON in the journal's "plan" column. It is not encrypted. Waves, AgentProcessIDs, Warnings and
-// Error keep the format of release 0.2.0, so that bridges of that release can read them. State holds the complete
-// state, and is nil in a row that release 0.2.0 wrote.
+// Summary is the JSON in the journal's "plan" column. It is not encrypted.
 type Summary struct {
-	Waves           [][]string          `json:"waves"`
-	AgentProcessIDs map[string][]string `json:"processes,omitempty"`
-	Warnings        []string            `json:"warnings,omitempty"`
-	Error           string              `json:"said,omitempty"`
+	Waves    [][]string `json:"waves"`
+	Warnings []string   `json:"warnings,omitempty"`
+	Error    string     `json:"said,omitempty"`
 
 	State *rollout.State `json:"rollout,omitempty"`
 	// OutcomeCode is State.OutcomeCode. It is empty in a row that an older bridge wrote.
@@ -69,8 +66,6 @@ type Detail struct {
 	// UndoReleasesBack is the number of releases that an undo goes back. It is 0 for an undo to a revision number.
 	// Release 0.6.0 did not store it.
 	UndoReleasesBack int `json:"undoReleasesBack,omitempty"`
-	// IsPartialUndo is true for an undo that leaves out some members. Only bridges of 0.5.0 and earlier read it.
-	IsPartialUndo bool `json:"restricted,omitempty"`
 	// ConflictingMembers is the set of members that a conflicting rollout may have changed since the dry run.
 	ConflictingMembers map[string]bool `json:"overlappedMembers,omitempty"`
 	// ObjectsMarkedOutdated is true once this rollout has marked its objects as outdated in the desired state.
@@ -196,4 +191,12 @@ func (r *Record) BelongsTo(application string) bool {
 		}
 	}
 	return hasObjects
+}
+
+// StopRequest returns a stored stop request, or the zero Problem if there is none.
+func StopRequest(code reasoncode.Code, reason string) rollout.Problem {
+	if reason == "" {
+		return rollout.Problem{}
+	}
+	return rollout.Problem{ReasonCode: reasoncode.OfMessage(code, reason), Reason: reason}
 }

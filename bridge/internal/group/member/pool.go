@@ -17,7 +17,6 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // This file shares the capacity of the bridge and its agents between all groups, and leaves room for single accounts.
@@ -49,8 +48,6 @@ type PoolOptions struct {
 	Runner call.Runner
 	// AgentProcessIDs returns the sorted IDs of the agent processes that serve an account.
 	AgentProcessIDs func(account string) []string
-	// AgentCapabilities returns the capability of each connected agent that serves an account.
-	AgentCapabilities func(account string) []link.Capability
 	// MaxOperations returns an account's limit of concurrent operations, or 0 for the default. It may be nil.
 	MaxOperations func(account string) uint32
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/base/kube"
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/kubectl"
 	"github.com/fairlead/fairlead/bridge/internal/core/readiness"
@@ -55,11 +54,10 @@ func (a *Result) ChangedNothing(step plan.Step) bool {
 		a.failedBeforeWrite(step.Op)
 }
 
-// IsDryRunUnsupported reports whether a dry run failed because of a webhook with side effects or an old agent.
+// IsDryRunUnsupported reports whether a dry run failed because of a webhook with side effects.
 func (a *Result) IsDryRunUnsupported() bool {
 	return slices.ContainsFunc(a.Outcome.GetFailures(), func(f *linkv1.Failure) bool {
-		return strings.Contains(f.GetMessage(), "does not support dry run") ||
-			legacy.IsUnsupportedOperation(f)
+		return strings.Contains(f.GetMessage(), "does not support dry run")
 	})
 }
 

@@ -21,9 +21,8 @@ type Directory struct {
 	Specs func() []groupspec.Spec
 	// IsBuiltInName reports whether a group's name belongs to one of Clouddriver's built-in accounts. It may be nil.
 	IsBuiltInName func(name string) bool
-	// Owners may be nil unless RequireNamedOwners, which is accounts.requireNamedOwners, is true.
-	Owners             OwnerSource
-	RequireNamedOwners bool
+	// Owners lists the identities that can join a group by label or zone.
+	Owners OwnerSource
 }
 
 // Errors for a group or a member that does not exist.

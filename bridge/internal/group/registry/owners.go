@@ -19,8 +19,8 @@ import (
 // maxListedOwners limits the owners that a message names.
 const maxListedOwners = 5
 
-// ErrUnnamedOwners means that accounts.requireNamedOwners rejects a request.
-var ErrUnnamedOwners = errors.New("rejected by accounts.requireNamedOwners")
+// ErrUnnamedOwners means that a request would create or widen an Exposure.
+var ErrUnnamedOwners = errors.New("a group must name its owners")
 
 // OwnerSource lists the identities of agents. It is implemented by identity.AgentAuthenticator.
 type OwnerSource interface {
@@ -36,18 +36,25 @@ type Exposure struct {
 
 // Describe returns the group and the identities. A team does not see the identities, which may be those of others.
 func (e Exposure) Describe(visible Visibility) string {
-	text := fmt.Sprintf("group %q: agents of several owners can join by declaring a label or zone, "+
-		"and would receive the group's Secrets", e.Group)
 	if visible.IsLimited() {
-		return text
+		return e.summary()
 	}
+	return e.String()
+}
 
+func (e Exposure) summary() string {
+	return fmt.Sprintf("group %q: agents of several owners can join by declaring a label or zone, "+
+		"and would receive the group's Secrets", e.Group)
+}
+
+// String describes the exposure with its owners, for a user who sees all accounts.
+func (e Exposure) String() string {
 	var names []string
 	for _, owner := range e.Unnamed {
 		names = append(names, fmt.Sprintf("%s (%s)", owner.Identity, english.List(owner.Patterns, maxListedOwners)))
 	}
 	slices.Sort(names)
-	return text + ". Its account patterns lack those of " + english.List(names, maxListedOwners)
+	return e.summary() + ". Its account patterns lack those of " + english.List(names, maxListedOwners)
 }
 
 // ExposureFix is how to clear an Exposure.
@@ -61,7 +68,7 @@ func (e Exposure) Command() string {
 
 // FindExposure returns the exposure of a group, if it has one. It reads only memory.
 func (d *Directory) FindExposure(spec *groupspec.Spec) (_ Exposure, found bool) {
-	if d.Owners == nil || !spec.HasSelfDeclaredSelector() {
+	if !spec.HasSelfDeclaredSelector() {
 		return Exposure{}, false
 	}
 	owners, _ := d.Owners.Owners()
@@ -74,7 +81,7 @@ func (d *Directory) FindExposure(spec *groupspec.Spec) (_ Exposure, found bool) 
 // OwnerProblem returns why no manifest may be sent to the members of a group, or the zero Problem. The configuration
 // file and concurrent requests can create an exposure that no request was rejected for.
 func (d *Directory) OwnerProblem(spec *groupspec.Spec) rollout.Problem {
-	if !d.RequireNamedOwners || spec == nil || !spec.HasSelfDeclaredSelector() {
+	if spec == nil || !spec.HasSelfDeclaredSelector() {
 		return rollout.Problem{}
 	}
 	owners, isComplete := d.Owners.Owners()
@@ -88,47 +95,43 @@ func (d *Directory) OwnerProblem(spec *groupspec.Spec) rollout.Problem {
 		"agents of several owners can join the group by declaring a label or zone; %s", ExposureFix)
 }
 
-// CheckDefinitionOwners returns the warnings about the exposure of a new definition, or rejects the definition.
-func (d *Directory) CheckDefinitionOwners(ctx context.Context, visible Visibility,
-	spec *groupspec.Spec) (warnings []string, err error) {
-	if d.Owners == nil || !spec.HasSelfDeclaredSelector() {
-		return nil, nil
+// CheckDefinitionOwners returns an error if a new definition has an exposure.
+func (d *Directory) CheckDefinitionOwners(ctx context.Context, visible Visibility, spec *groupspec.Spec) error {
+	if !spec.HasSelfDeclaredSelector() {
+		return nil
 	}
 	if err := d.Owners.RefreshOwners(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	exposure, found := d.FindExposure(spec)
-	if !found {
-		return nil, nil
+	if exposure, found := d.FindExposure(spec); found {
+		return exposure.reject(visible)
 	}
-	return d.warnOrReject([]string{exposure.Describe(visible) + "; " + ExposureFix})
+	return nil
 }
 
-// CheckTokenOwner returns the warnings about the exposures that a new token for patterns would create or widen, or
-// rejects the token. specs are the current groups.
+// CheckTokenOwner returns an error if a new token for patterns would create or widen an exposure. specs are the current
+// groups.
 func (d *Directory) CheckTokenOwner(ctx context.Context, visible Visibility, specs []groupspec.Spec,
-	patterns []string) (warnings []string, err error) {
+	patterns []string) error {
 	if !slices.ContainsFunc(specs, func(s groupspec.Spec) bool { return s.HasSelfDeclaredSelector() }) {
-		return nil, nil
+		return nil
 	}
 	if err := d.Owners.RefreshOwners(ctx); err != nil {
-		return nil, err
+		return err
 	}
 
 	before, _ := d.Owners.Owners()
 	after := append(slices.Clone(before), groupspec.Owner{Identity: "the new token", Patterns: patterns})
+	var rejections []error
 	for _, spec := range specs {
 		exposure := Exposure{Group: spec.Name, Unnamed: spec.UnnamedOwners(after)}
 		if len(exposure.Unnamed) > len(spec.UnnamedOwners(before)) {
-			warnings = append(warnings, exposure.Describe(visible)+"; "+ExposureFix)
+			rejections = append(rejections, exposure.reject(visible))
 		}
 	}
-	return d.warnOrReject(warnings)
+	return errors.Join(rejections...)
 }
 
-func (d *Directory) warnOrReject(exposures []string) (warnings []string, err error) {
-	if d.RequireNamedOwners && len(exposures) > 0 {
-		return nil, fmt.Errorf("%w: %s", ErrUnnamedOwners, strings.Join(exposures, "\n"))
-	}
-	return exposures, nil
+func (e Exposure) reject(visible Visibility) error {
+	return fmt.Errorf("%w: %s; %s", ErrUnnamedOwners, e.Describe(visible), ExposureFix)
 }

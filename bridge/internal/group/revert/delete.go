@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // This file deletes an object that a rollout created, and then each of its dependents.
@@ -38,34 +37,17 @@ func (r *memberReverter) newDeletion(c rollback.Change, live kube.Object) *delet
 	return &deletion{reverter: r, change: c, cascade: c.NewCascade(live), isForbidden: map[string]bool{}}
 }
 
-// checkAgent returns a decision with a reason unless all agents of the member delete with preconditions.
+// checkAgent returns a decision with a reason unless an agent of the member connects in time.
 func (r *memberReverter) checkAgent(ctx context.Context) rollback.Decision {
-	levels := r.awaitAgentCapabilities(ctx)
-	if len(levels) == 0 {
-		kept := rollback.KeepUnverified("the agent is not connected")
-		kept.ReasonCode = reasoncode.Disconnected
-		return kept
-	}
-	if slices.Min(levels) < link.DeletePreconditions {
-		return rollback.KeepUnverified("agents before 0.3.0 cannot delete it safely; upgrade the agent")
+	deadline := time.Now().Add(member.ReconnectTimeout)
+	for len(r.Pool.AgentProcessIDs(r.result.Name)) == 0 {
+		if time.Now().After(deadline) || backoff.Sleep(ctx, member.RetryInterval) != nil {
+			kept := rollback.KeepUnverified("the agent is not connected")
+			kept.ReasonCode = reasoncode.Disconnected
+			return kept
+		}
 	}
 	return rollback.Decision{}
-}
-
-// awaitAgentCapabilities returns the capability level of each of the member's agents, or nil if none connects in time.
-func (r *memberReverter) awaitAgentCapabilities(ctx context.Context) []link.Capability {
-	deadline := time.Now().Add(member.ReconnectTimeout)
-	for {
-		if levels := r.Pool.AgentCapabilities(r.result.Name); len(levels) > 0 {
-			return levels
-		}
-		if time.Now().After(deadline) {
-			return nil
-		}
-		if err := backoff.Sleep(ctx, member.RetryInterval); err != nil {
-			return nil
-		}
-	}
 }
 
 // check returns a decision with a reason unless the live root and its dependents are shown to be safe to delete.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
@@ -47,7 +46,7 @@ const stagePollTTL = 30 * time.Second
 // FromRecord returns the status of a rollout.
 func FromRecord(r *journal.Record) Status {
 	row, stopDetail := r.Row, ""
-	if r.Summary.State != nil && row.State == string(rollout.Stopped) {
+	if row.State == string(rollout.Stopped) {
 		stopDetail = r.State.DescribeStop()
 	}
 	code, reason := statusReason(r)
@@ -91,8 +90,6 @@ func statusReason(r *journal.Record) (reasoncode.Code, string) {
 			r.Summary.AwaitedObjects[0], shell.Quote(r.Row.Group), r.Row.ID)
 	case r.IsUnfinished():
 		return r.State.OutcomeCode(), r.State.Reason
-	case r.Summary.State == nil:
-		return "", legacy.RolloutHeadline(r.Row.Group, r.Summary.Error)
 	case r.State.Outcome.Succeeded():
 		return r.Summary.OutcomeCode, ""
 	}

@@ -94,7 +94,7 @@ func (j *jobRun) run(ctx context.Context) rollout.Result {
 			}
 			j.OnProgress(count, reported.WithPrefix(prefix))
 		}
-		// Avoid a busy loop if the agent is disconnected or too old to support watching.
+		// Avoid a busy loop if the agent is disconnected.
 		if j.resourceVersion == version {
 			_ = backoff.Sleep(ctx, member.RetryInterval-time.Since(start)) // The loop checks ctx.
 		}

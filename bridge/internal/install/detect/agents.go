@@ -154,11 +154,6 @@ func (a *AgentAccess) resolveLoadBalancer(ctx context.Context, s *sources) error
 			s.Warn("Service %s does not exist. If agents need a load balancer, pass --load-balancer-source-range.", a.ServiceName)
 		}
 		a.Labels = live.Labels
-		// Releases up to 0.4.0 copied the labels by which Halyard deletes a service.
-		if a.Labels["app"] == "spin" && strings.HasPrefix(a.Labels["cluster"], "spin-clouddriver") {
-			delete(a.Labels, "app")
-			delete(a.Labels, "cluster")
-		}
 		for _, port := range live.Spec.Ports {
 			isGenerated := port.Port == AgentPort || port.Name == "external"
 			if !isGenerated && (int(port.Port) != a.Port || live.Spec.Type != corev1.ServiceTypeLoadBalancer) {

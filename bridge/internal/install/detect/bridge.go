@@ -1,9 +1,10 @@
 package detect
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fairlead/fairlead/bridge/internal/install/extras"
 	"github.com/fairlead/fairlead/bridge/internal/install/report"
@@ -15,7 +16,7 @@ import (
 
 const (
 	HealthFailAfterEnvVar = "FAIRLEAD_HEALTH_FAIL_AFTER"
-	// defaultHealthFailAfter is the value of health.failAfter in a first install.
+	// defaultHealthFailAfter is the bridge's default for health.failAfter.
 	defaultHealthFailAfter = "5m"
 )
 
@@ -31,8 +32,6 @@ type BridgeSettings struct {
 	InheritedPullSecrets []string
 	// HealthFailAfter is the value of HealthFailAfterEnvVar. It is empty if the output does not set the variable.
 	HealthFailAfter string
-	// FirstInstallDefaults holds the variables that a first install turns on. The output omits those that are empty.
-	FirstInstallDefaults map[string]string
 	// Extras are the user's additions to the container. HasExtrasFile is true if they come from --bridge-extras.
 	Extras        extras.Extras
 	HasExtrasFile bool
@@ -104,13 +103,12 @@ func (b *BridgeSettings) readConfig(s *sources) (err error) {
 	return err
 }
 
-// resolveHealthFailAfter turns fail-after on for a first install. An upgrade keeps the installed value or its absence,
-// so that it does not change the results of pipelines. The variable is omitted if the bridge configuration has the
-// setting, because the variable would override it.
-func (b *BridgeSettings) resolveHealthFailAfter(s *sources, keyExists bool) {
+// resolveHealthFailAfter takes the limit from the flag, the bridge configuration or the installed bridge. The variable
+// would override the bridge configuration, so the output omits it unless the user has chosen a value.
+func (b *BridgeSettings) resolveHealthFailAfter(s *sources) {
 	const setting = "Fail after"
 	configured := configuredValue(b.Config, "health", "failAfter")
-	installed, source, isUpgrade := s.keptVariable(HealthFailAfterEnvVar)
+	installed, source, _ := s.keptVariable(HealthFailAfterEnvVar)
 	switch {
 	case s.HealthFailAfter != "":
 		b.HealthFailAfter = s.HealthFailAfter
@@ -120,17 +118,14 @@ func (b *BridgeSettings) resolveHealthFailAfter(s *sources, keyExists bool) {
 		}
 	case configured != "" && (s.BridgeConfigFile != "" || installed == ""):
 		s.RecordSetting(setting, configured, "health.failAfter in the bridge configuration")
-	case isUpgrade:
+	case installed != "":
 		b.HealthFailAfter = installed
-		s.RecordSetting(setting, cmp.Or(installed, "off"), source)
-	case s.cluster == nil && keyExists:
-		// Offline, an existing key is the only sign of an upgrade.
-		s.RecordDefault(setting, "off", "--fail-after")
-		s.Warn("The output turns fail-after off, because the installed value cannot be read offline. For the default "+
-			"of a first install, pass --fail-after %s.", defaultHealthFailAfter)
+		s.RecordSetting(setting, installed, source)
 	default:
-		b.HealthFailAfter = defaultHealthFailAfter
-		s.RecordSetting(setting, b.HealthFailAfter, "the default of a first install")
+		s.RecordSetting(setting, defaultHealthFailAfter, "the bridge's default")
+	}
+	if b.HealthFailAfter == defaultHealthFailAfter && configured == "" {
+		b.HealthFailAfter = ""
 	}
 }
 
@@ -148,14 +143,14 @@ func configuredValue(bridgeConfig []byte, section, key string) string {
 	return ""
 }
 
-// IsReplacedByConfig reports whether the user has moved a variable of the installed bridge to the bridge
-// configuration.
-func (b BridgeSettings) IsReplacedByConfig(variable string) bool {
-	for _, d := range firstInstallDefaults {
-		if variable == d.variable {
-			return d.valueIn(b.Config) != ""
-		}
+// IsReplacedByConfig reports whether the bridge configuration, or its default, replaces a variable of the installed
+// bridge.
+func (b BridgeSettings) IsReplacedByConfig(v corev1.EnvVar) bool {
+	switch v.Name {
+	case HealthFailAfterEnvVar:
+		return v.Value == defaultHealthFailAfter || configuredValue(b.Config, "health", "failAfter") != ""
+	case CacheModeEnvVar:
+		return configuredValue(b.Config, "cache", "mode") != ""
 	}
-	return variable == HealthFailAfterEnvVar && configuredValue(b.Config, "health", "failAfter") != "" ||
-		variable == CacheModeEnvVar && configuredValue(b.Config, "cache", "mode") != ""
+	return false
 }

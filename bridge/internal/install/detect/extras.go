@@ -24,9 +24,6 @@ func VariableSource(name string) string {
 		TableNamespaceEnvVar: "Clouddriver's sql.table-namespace", FiatURLEnvVar: "--fiat-url",
 		AdvertiseAddressEnvVar: "--agent-address", AgentTLSNamesEnvVar: "--tls-name", RegistryEnvVar: "--registry",
 		PullSecretEnvVar: "--image-pull-secret", HealthFailAfterEnvVar: "--fail-after", CacheModeEnvVar: "--cache-mode",
-		SummarizeAgentsEnvVar: "metrics.summarizeAgents in --bridge-config",
-		NamedOwnersEnvVar:     "accounts.requireNamedOwners in --bridge-config",
-		MoveApprovalEnvVar:    "accounts.requireMoveApproval in --bridge-config",
 	}[name]
 }
 

@@ -43,8 +43,8 @@ type Plan struct {
 	DeckPlugin    bool
 	// LacksGate is true if Spinnaker is known to have no Gate Deployment.
 	LacksGate bool
-	// KeepsSpread is true if Clouddriver's pods keep the constraint that releases up to 0.4.0 added.
-	KeepsSpread bool
+	// SpreadsPods is true if the record asks for a constraint that spreads Clouddriver's pods across nodes.
+	SpreadsPods bool
 }
 
 // Target is the Spinnaker to which Fairlead is added.
@@ -98,8 +98,7 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 		func() error { return p.Clouddriver.resolvePlugins(s) },
 		func() error { return p.Bridge.resolvePullSecrets(ctx, s) },
 		func() error {
-			p.Bridge.resolveHealthFailAfter(s, p.EncryptionKey.AlreadyExists)
-			p.Bridge.resolveFirstInstallDefaults(s, p.EncryptionKey.AlreadyExists)
+			p.Bridge.resolveHealthFailAfter(s)
 			return p.AgentAccess.resolve(ctx, s, p.Bridge.Config)
 		},
 		func() (err error) {
@@ -122,7 +121,7 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 	}
 	s.reportRecordedFlags()
 	p.Target, p.LacksGate = s.Target, s.lacksGate()
-	p.KeepsSpread = s.PreviousBridge.hasGeneratedSpread() || s.offlineRecord().Clouddriver.SpreadsPods
+	p.SpreadsPods = s.Recorded != nil && s.Recorded.Clouddriver.SpreadsPods
 	return p, nil
 }
 

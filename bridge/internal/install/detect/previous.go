@@ -8,7 +8,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/base/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/install/spinnaker"
-	"github.com/fairlead/fairlead/bridge/internal/install/yamledit"
 )
 
 const PreviousBridgeSource = "the installed bridge"
@@ -56,10 +55,8 @@ func (s *sources) findInstalledBridges() error {
 		}
 	}
 	if hal := s.Base.Halyard; hal != nil {
-		// If Clouddriver was split after an install of 0.4.0, only a service that is no longer deployed has a bridge.
-		for i, service := range slices.Concat(hal.ClouddriverServices(), spinnaker.AllClouddriverServices()) {
-			if d := spinnaker.HalyardBridge(hal.DeploymentEnvironment(), service); d != nil &&
-				(configured == nil || i < len(hal.ClouddriverServices())) {
+		for _, service := range hal.ClouddriverServices() {
+			if d := spinnaker.HalyardBridge(hal.DeploymentEnvironment(), service); d != nil {
 				configured = append(configured, d)
 			}
 		}
@@ -72,28 +69,6 @@ func (s *sources) findInstalledBridges() error {
 		s.InstalledBridges = deployed
 	}
 	return nil
-}
-
-// hasGeneratedSpread reports whether Clouddriver's pods have the constraint that releases up to 0.4.0 added.
-func (b *PreviousBridge) hasGeneratedSpread() bool {
-	return b != nil && !b.IsStandalone() &&
-		slices.ContainsFunc(b.deployment.Spec.Template.Spec.TopologySpreadConstraints,
-			func(c corev1.TopologySpreadConstraint) bool {
-				return c.TopologyKey == corev1.LabelHostname && c.MaxSkew == 1 &&
-					c.WhenUnsatisfiable == corev1.ScheduleAnyway
-			})
-}
-
-// HasUnlabeledPods reports whether a Halyard service has a bridge from a release without spinnaker.AgentsLabel.
-func (t Target) HasUnlabeledPods(service string) bool {
-	switch b := t.PreviousBridge; {
-	case b == nil || spinnaker.ServiceName(b.deployment) != service:
-		return false
-	case b.isDeployed:
-		return b.deployment.Spec.Template.Labels[spinnaker.AgentsLabel] == ""
-	}
-	settings := yamledit.Root(t.Base.Halyard.ServiceSettings[service])
-	return yamledit.Get(settings, "kubernetes", "podLabels", spinnaker.AgentsLabel) == nil
 }
 
 func (b *PreviousBridge) IsStandalone() bool {

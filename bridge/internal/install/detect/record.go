@@ -16,6 +16,7 @@ import (
 	kubernetesyaml "sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/base/podfields"
+	"github.com/fairlead/fairlead/bridge/internal/install/extras"
 	"github.com/fairlead/fairlead/bridge/internal/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/install/spinnaker"
 	"github.com/fairlead/fairlead/bridge/internal/install/yamledit"
@@ -96,8 +97,7 @@ type keyRecord struct {
 }
 
 func recordedVariables() []string {
-	return []string{CacheModeEnvVar, FiatURLEnvVar, HealthFailAfterEnvVar, MoveApprovalEnvVar, NamedOwnersEnvVar,
-		SummarizeAgentsEnvVar}
+	return []string{CacheModeEnvVar, FiatURLEnvVar, HealthFailAfterEnvVar}
 }
 
 // Record returns the plan's choices, without the list of files.
@@ -108,7 +108,6 @@ func (p Plan) Record() Record {
 	}
 	env := map[string]string{CacheModeEnvVar: p.Cache.Variable, FiatURLEnvVar: p.Bridge.FiatURL,
 		HealthFailAfterEnvVar: p.Bridge.HealthFailAfter}
-	maps.Copy(env, p.Bridge.FirstInstallDefaults)
 	maps.DeleteFunc(env, func(_, value string) bool { return value == "" })
 
 	agents, security := p.AgentAccess, p.Security
@@ -122,7 +121,7 @@ func (p Plan) Record() Record {
 			SetsPluginsRootPath: p.Clouddriver.SetsPluginsPath, OpenShift: security.knownOpenShift,
 			RunAsUser: security.RunAsUser, RunAsGroup: security.RunAsGroup, FSGroup: security.FSGroup,
 			NeedsFSGroup: security.NeedsFSGroup, HasOfficialImage: security.hasOfficialImage,
-			SpreadsPods: p.KeepsSpread, PullSecrets: p.Bridge.InheritedPullSecrets},
+			SpreadsPods: p.SpreadsPods, PullSecrets: p.Bridge.InheritedPullSecrets},
 		Database: databaseRecord{DSN: p.Database.DSN, Password: formatSecretKey(p.Database.PasswordRef),
 			CA:                        formatSecretKey(p.Database.CACertRef),
 			IsPasswordFromClouddriver: p.Database.isPasswordFromClouddriver},
@@ -208,8 +207,9 @@ func (r *Record) validate() error {
 			return fmt.Errorf("files: %q is outside the directory", name)
 		}
 	}
-	for name := range r.BridgeEnv {
-		if !slices.Contains(recordedVariables(), name) {
+	for name, value := range r.BridgeEnv {
+		isGenerated := extras.IsGeneratedVariable(corev1.EnvVar{Name: name, Value: value})
+		if !isGenerated && !slices.Contains(recordedVariables(), name) {
 			return fmt.Errorf("bridgeEnv: unknown variable %s (other variables belong in %s)", name, OutputExtrasFile)
 		}
 	}

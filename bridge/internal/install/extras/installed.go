@@ -11,15 +11,18 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// generatedVariables returns the variables that releases generate with a fixed value. Any other value is the user's,
-// so keep the old entry when a manifest changes.
+// generatedVariables returns the variables that this release or the previous one generates with a fixed value. Any
+// other value is the user's.
 func generatedVariables() []string {
 	return []string{
 		"FAIRLEAD_KEY_FILE=/etc/fairlead/key", "FAIRLEAD_CONFIG=/etc/fairlead-bridge/fairlead-bridge.yml",
-		"FAIRLEAD_PLUGIN_SECRET_FILE=/var/run/fairlead/secret", "FAIRLEAD_PLUGIN_OUTLIVE=11m",
+		"FAIRLEAD_PLUGIN_SECRET_FILE=/var/run/fairlead/secret", "FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT=11m",
 		"FAIRLEAD_PLUGIN_ADDRESS=:9092", "FAIRLEAD_PLUGIN_MUTUAL_TLS=true", "FAIRLEAD_AGENTS_ADDRESS=:9191",
 		"FAIRLEAD_ADMIN_ADDRESS=:8082", "FAIRLEAD_ADMIN_TOKEN_FILE=/var/run/fairlead/admin-token",
 		"FAIRLEAD_METRICS_ADDRESS=:9094",
+		// Only the previous release generates these variables.
+		"FAIRLEAD_PLUGIN_OUTLIVE=11m", "FAIRLEAD_METRICS_SUMMARIZE_AGENTS=true",
+		"FAIRLEAD_ACCOUNTS_REQUIRE_MOVE_APPROVAL=true", "FAIRLEAD_ACCOUNTS_REQUIRE_NAMED_OWNERS=true",
 	}
 }
 

@@ -30,11 +30,11 @@ type Record struct {
 	Changes []Change `yaml:"changes"`
 }
 
-// Load returns the record of a Halyard directory. Releases up to 0.4.0 wrote none, so their changes are inferred.
+// Load returns the record of a Halyard directory. It is empty if the directory has none.
 func Load(hal *spinnaker.HalyardConfig) (r Record, err error) {
 	content, found := hal.Files[spinnaker.HalyardRecordFile]
 	if !found {
-		return inferRecord(hal), nil
+		return r, nil
 	}
 	documents, err := yamledit.ParseUserFile(spinnaker.HalyardRecordFile, content)
 	if err != nil {

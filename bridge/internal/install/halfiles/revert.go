@@ -109,15 +109,5 @@ func revertEnvironment(environment *yaml.Node) (changed bool) {
 			}
 		}
 	}
-	return yamledit.Prune(yamledit.Get(environment, "affinity"), "", isGeneratedAffinityTerm) || changed
-}
-
-// isGeneratedAffinityTerm reports whether n is the term that releases up to 0.4.0 added.
-func isGeneratedAffinityTerm(_ string, n *yaml.Node) bool {
-	const expression = "podAffinityTerm.labelSelector.matchExpressions[0]."
-	return maps.Equal(yamledit.Flatten(n), map[string]string{
-		"weight": "100", "podAffinityTerm.topologyKey": "kubernetes.io/hostname",
-		expression + "key": "cluster", expression + "operator": "In",
-		expression + "values[0]": "spin-clouddriver", expression + "values[1]": "spin-clouddriver-rw",
-	})
+	return changed
 }

@@ -42,11 +42,11 @@ func (r *renderer) checkBridgeConfig(bridge *corev1.Container) error {
 	return nil
 }
 
-// warnAboutMisspelledVariables names the added variables that the bridge ignores, and that resemble one of its own.
-func (r *renderer) warnAboutMisspelledVariables() {
+// warnAboutIgnoredVariables names the added variables that look like settings, and that the bridge does not read.
+func (r *renderer) warnAboutIgnoredVariables() {
 	for _, v := range r.Bridge.Extras.Env {
-		if match := config.SuggestVariable(v.Name); match != "" {
-			r.Warn("The bridge ignores %s; did you mean %s?", v.Name, match)
+		if warning := config.ExplainIgnoredVariable(v.Name); warning != "" {
+			r.Warn("Check %s: %s", detect.OutputExtrasFile, warning)
 		}
 	}
 }

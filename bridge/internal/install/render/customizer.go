@@ -48,9 +48,6 @@ func (c *customizer) bridgeVariables() []envVar {
 			c.AgentAccess.AdvertiseAddress},
 		envVar{detect.RegistryEnvVar, c.Registry}, envVar{detect.PullSecretEnvVar, c.Bridge.PullSecret},
 		envVar{detect.HealthFailAfterEnvVar, c.Bridge.HealthFailAfter},
-		envVar{detect.MoveApprovalEnvVar, c.Bridge.FirstInstallDefaults[detect.MoveApprovalEnvVar]},
-		envVar{detect.NamedOwnersEnvVar, c.Bridge.FirstInstallDefaults[detect.NamedOwnersEnvVar]},
-		envVar{detect.SummarizeAgentsEnvVar, c.Bridge.FirstInstallDefaults[detect.SummarizeAgentsEnvVar]},
 		envVar{detect.CacheModeEnvVar, c.Cache.Variable})
 	if c.AgentAccess.CoexistsWithArmory {
 		variables = append(variables, envVar{detect.ListenAddressEnvVar, ":" +
@@ -156,7 +153,7 @@ func (c *customizer) removePodWideSettings(pod *yaml.Node, services ...string) {
 			(!c.HasHalyardSidecar() || declared.SecurityContext.RunAsUser == nil)
 		hasOwnSpread = hasOwnSpread || len(declared.TopologySpreadConstraints) > 0
 	}
-	if hasOwnSpread || !c.KeepsSpread {
+	if hasOwnSpread || !c.SpreadsPods {
 		yamledit.RemoveKeys(pod, "topologySpreadConstraints")
 	}
 	if !needsGroup {

@@ -123,12 +123,6 @@ func (r halyardRenderer) addHalyardResources(files FileSet, profile *yaml.Node) 
 	r.customizeResources(service)
 	selector := yamledit.Mapping()
 	yamledit.Set(selector, spinnaker.AgentsLabel, yamledit.Quoted("true"))
-	if primary := r.Clouddriver.Services[0]; r.HasUnlabeledPods(primary) {
-		// The Service must keep its endpoints if the deploy fails or is rolled back.
-		selector = yamledit.Mapping("app", "spin", "cluster", "spin-"+primary)
-		r.Warn("The agents' Service still selects only spin-%s. Before you split or merge Clouddriver's services, run "+
-			"this command once more.", primary)
-	}
 	yamledit.Set(yamledit.Get(service.root(), "spec"), "selector", selector)
 	yamledit.PutItem(component.root(), "resources", yamledit.Scalar("service.yml"))
 	return cmp.Or(r.checkHalyardSecrets(), r.checkHalyardVariables())

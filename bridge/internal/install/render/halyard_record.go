@@ -23,17 +23,12 @@ func (r halyardRenderer) recordChanges(files FileSet) error {
 	if err != nil {
 		return err
 	}
-	halfiles.WarnAboutUncertainSettings(hal, r.Report)
 	r.warnAboutAliases("config", hal.Document)
 	directory := HalyardDir + "/" + hal.DeploymentName + "/"
 	for _, name := range spinnaker.EditedHalyardFiles() {
 		merged := files[directory+name]
 		if merged == nil {
 			continue
-		}
-		if record.RemovePodUser(name, merged.documents[0]) {
-			r.Warn("The output removes the runAsUser that an earlier release added to %s. Each container in the pod "+
-				"runs as its image's user again.", name)
 		}
 		original, err := yamledit.ParseUserFile(name, hal.Files[name])
 		if err != nil {

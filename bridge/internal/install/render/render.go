@@ -225,7 +225,7 @@ func (r *renderer) checkOutput(files FileSet) error {
 		return err
 	}
 	r.warnAboutUnmountedFiles(bridge)
-	r.warnAboutMisspelledVariables()
+	r.warnAboutIgnoredVariables()
 	r.warnAboutRevertedSettings(files)
 	return cmp.Or(r.warnAboutRevertedEdits(generated), r.warnAboutRemovedPodFields())
 }

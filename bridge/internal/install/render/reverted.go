@@ -90,8 +90,6 @@ func ownedFields(d *appsv1.Deployment) (map[string]string, error) {
 	pod := &d.Spec.Template.Spec
 	pod.Volumes = nil
 	if d.Name != spinnaker.BridgeContainerName {
-		// The sidecars of 0.6.0 and earlier had probes, which the output removes on purpose.
-		bridge.ReadinessProbe, bridge.LivenessProbe = nil, nil
 		plugin := slices.DeleteFunc(pod.InitContainers,
 			func(c corev1.Container) bool { return c.Name != spinnaker.PluginContainerName })
 		for i := range plugin {
@@ -111,7 +109,7 @@ func (r *renderer) revertedVariables(installed, generated *appsv1.Deployment) (n
 	for _, v := range have.Env {
 		value, source := spinnaker.LiteralEnvValue(want, v.Name), detect.VariableSource(v.Name)
 		switch {
-		case extras.IsGeneratedVariable(v), r.Bridge.IsReplacedByConfig(v.Name):
+		case extras.IsGeneratedVariable(v), r.Bridge.IsReplacedByConfig(v):
 		case source == "":
 			// The bridges of a split Clouddriver can disagree.
 			if !r.Bridge.HasExtrasFile && value != v.Value {

@@ -46,11 +46,6 @@ func (h *HalyardConfig) DeployAccount() *yaml.Node {
 		yamledit.GetString(h.DeploymentEnvironment(), "accountName"))
 }
 
-// EnablesKubernetes reports whether Halyard enables the Kubernetes provider.
-func (h *HalyardConfig) EnablesKubernetes() bool {
-	return profile.IsTrue(yamledit.GetString(h.deployment, "providers", "kubernetes", "enabled"))
-}
-
 // officialVersionPattern matches Spinnaker's releases, but not Armory's (2.x) or a custom bill of materials.
 var officialVersionPattern = regexp.MustCompile(`^(1|20\d\d)\.\d+\.\d+$`)
 

@@ -10,18 +10,17 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
-	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/core/config"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/versions"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
 // Check inspects a bridge configuration and its database, and returns the findings. It writes nothing.
 func Check(ctx context.Context, file string, lookupEnv func(string) (string, bool)) ([]doctor.Finding, error) {
-	finding, groups := checkConfig(file, lookupEnv)
-	findings := []doctor.Finding{finding}
+	findings := []doctor.Finding{checkConfig(file, lookupEnv)}
 	cfg, err := config.LoadDatabase(file, lookupEnv)
 	if err != nil {
 		return findings, nil //nolint:nilerr // it is the fault that was found
@@ -38,15 +37,14 @@ func Check(ctx context.Context, file string, lookupEnv func(string) (string, boo
 	if err := s.CheckConnection(ctx); err != nil {
 		return findings, errors.Join(doctor.AddCertificateFix(err), s.Close())
 	}
-	databaseFindings, err := checkDatabase(ctx, s, groups)
+	databaseFindings, err := checkDatabase(ctx, s, cfg)
 	if err != nil {
 		err = fmt.Errorf("database %s: %w", s.Address(), err)
 	}
 	return append(findings, databaseFindings...), errors.Join(err, s.Close())
 }
 
-// checkConfig also returns the groups of a valid configuration.
-func checkConfig(file string, lookupEnv func(string) (string, bool)) (doctor.Finding, []groupspec.Spec) {
+func checkConfig(file string, lookupEnv func(string) (string, bool)) doctor.Finding {
 	cfg, err := config.Load(file, lookupEnv)
 	if err != nil {
 		return doctor.Finding{
@@ -55,7 +53,7 @@ func checkConfig(file string, lookupEnv func(string) (string, bool)) (doctor.Fin
 			Code:  reasoncode.InvalidConfiguration,
 			Text:  "this version cannot start with the current configuration: " + err.Error(),
 			Fix:   "correct the configuration before you upgrade (see docs/reference/bridge-configuration.md)",
-		}, nil
+		}
 	}
 	if len(cfg.Notes) > 0 {
 		return doctor.Finding{
@@ -63,17 +61,16 @@ func checkConfig(file string, lookupEnv func(string) (string, bool)) (doctor.Fin
 			Level: doctor.Warning,
 			Code:  reasoncode.Outdated,
 			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, ". "),
-		}, cfg.Accounts.Groups
+		}
 	}
 	return doctor.Finding{
 		Check: "configuration",
 		Level: doctor.OK,
 		Text:  "the configuration is valid for this version",
-	}, cfg.Accounts.Groups
+	}
 }
 
-func checkDatabase(ctx context.Context, s *store.Store,
-	groups []groupspec.Spec) (findings []doctor.Finding, err error) {
+func checkDatabase(ctx context.Context, s *store.Store, cfg *config.Config) (findings []doctor.Finding, err error) {
 	pending, newer, err := s.PendingMigrations(ctx)
 	if err != nil {
 		return nil, err
@@ -96,7 +93,7 @@ func checkDatabase(ctx context.Context, s *store.Store,
 	if err != nil {
 		return nil, err
 	}
-	findings = append(findings, doctor.Finding{Check: "bridges", Level: doctor.OK, Text: summarizeVersions("bridge", bridges)})
+	findings = append(findings, checkBridges(bridges)...)
 	agents, err := s.RunningAgents(ctx)
 	if err != nil {
 		return nil, err
@@ -105,13 +102,20 @@ func checkDatabase(ctx context.Context, s *store.Store,
 	if err != nil && !store.IsNoTable(err) {
 		return nil, err
 	}
-	allGroups, _ := parseGroups(groups, stored)
-	tokenFindings, err := checkTokens(ctx, s, allGroups, pending)
-	if err != nil {
-		return nil, err
+	groups, groupFindings := parseGroups(cfg.Accounts.Groups, stored)
+	defaultFindings, err := checkDefaults(ctx, s, cfg, groups, pending)
+	return slices.Concat(findings, checkAgents(agents), groupFindings, defaultFindings), err
+}
+
+// checkBridges reports the bridges that keep this version from starting, and summarizes all of them.
+func checkBridges(bridges []store.RunningProcess) (findings []doctor.Finding) {
+	for _, b := range bridges {
+		if err := versions.CheckPeer("bridge "+b.Name, b.Version); err != nil {
+			findings = append(findings, doctor.Finding{Check: "bridges", Level: doctor.Fault,
+				Code: reasoncode.Unsupported, Text: err.Error(), Fix: "upgrade one release at a time"})
+		}
 	}
-	return slices.Concat(findings, checkAgents(agents), checkAgentSettings(agents),
-		checkGroups(groups, stored, pending), tokenFindings), nil
+	return append(findings, doctor.Finding{Check: "bridges", Level: doctor.OK, Text: summarizeVersions("bridge", bridges)})
 }
 
 func checkSchema(pending []string, newer int64) doctor.Finding {
@@ -133,7 +137,7 @@ func checkSchema(pending []string, newer int64) doctor.Finding {
 func checkAgents(agents []store.RunningProcess) (findings []doctor.Finding) {
 	var supported []store.RunningProcess
 	for _, a := range agents {
-		if link.Capability(a.Capability) >= link.Oldest {
+		if link.CheckAgent(a.Version, link.Capability(a.Capability), link.Oldest) == nil {
 			supported = append(supported, a)
 			continue
 		}
@@ -141,7 +145,7 @@ func checkAgents(agents []store.RunningProcess) (findings []doctor.Finding) {
 			Check: "agents",
 			Level: doctor.Fault,
 			Code:  reasoncode.Unsupported,
-			Fix:   "upgrade this agent before the bridges",
+			Fix:   "upgrade this agent to " + versions.Oldest + " before the bridges",
 			Text: fmt.Sprintf("agent %s (version %s) is too old and would be rejected by upgraded bridges",
 				a.Name, a.Version),
 		})

@@ -13,7 +13,7 @@ import (
 
 // caching holds the settings that select what is cached before and after a move.
 type caching struct {
-	// global is nil if the plugin is too old to report Clouddriver's settings.
+	// global is nil if the plugin has not reported Clouddriver's settings.
 	global *builtin.CacheSettings
 	policy *linkv1.CachePolicy
 }

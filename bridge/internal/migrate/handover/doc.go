@@ -35,8 +35,8 @@
 // the deployed resources decide. Without such resources, the API servers must have a common CA or address.
 //
 // Of Clouddriver's kubernetes.cache settings, the plan compares cacheKinds, cacheOmitKinds, cacheAll and
-// checkApplicationInFront50. With a Redis cache, these settings keep applying. A plugin of 0.6.0 does not report them,
-// which is a warning.
+// checkApplicationInFront50. With a Redis cache, these settings keep applying. If the plugin has not reported them,
+// that is a warning.
 //
 // The settings kinds and omitKinds limit only caching, so the agent needs all of this access that the built-in account
 // has:

@@ -58,7 +58,7 @@ func (s *Service) Diagnose(ctx context.Context, declared *linkv1.Account, deadli
 		c.compareSettings(s.opts.BuiltIn, settings, declared)
 	}
 	if declared.GetDefaultNamespace() == "" {
-		c.add(SubjectUnchecked, "the agent is too old to report its default namespace", "upgrade the agent")
+		c.add(SubjectUnchecked, "the agent has not reported its default namespace", retryFix)
 	}
 	return c.approve(approval.Approved), nil
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/truncate"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 const (
@@ -29,7 +28,7 @@ const (
 	comparisonTimeout = 10 * time.Minute
 )
 
-// errClouddriverDown means that a current plugin has reported, but is not connected. This is not a difference, so an
+// errClouddriverDown means that no plugin is connected. This is not a difference, so an
 // approval cannot turn a restart of Clouddriver into an unchecked move.
 var errClouddriverDown = reasoncode.Unverified.Wrap(
 	errors.New("cannot read the built-in account, because no Clouddriver is connected; retry when it is running"))
@@ -109,10 +108,8 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 		s.recordBlockers(ctx, r.Name, c)
 		return c, nil
 	}
-	if !slices.ContainsFunc(eligible, rejectsDefaultNamespace) {
-		if err := r.Definition.InheritDefaultNamespace(p.account.GetDefaultNamespace()); err != nil {
-			return nil, err
-		}
+	if err := r.Definition.InheritDefaultNamespace(p.account.GetDefaultNamespace()); err != nil {
+		return nil, err
 	}
 	return p.compareFirst(ctx, *r.Definition, eligible).approve(p.approved), nil
 }
@@ -122,10 +119,6 @@ func (s *Service) recordBlockers(ctx context.Context, name string, c *Comparison
 	if err := s.opts.Store.SetPlanBlockers(ctx, name, strings.Join(c.Blockers(), ",")); err != nil {
 		s.opts.Log.Warn("failed to record the result of a comparison", "account", name, "error", err)
 	}
-}
-
-func rejectsDefaultNamespace(agent store.Agent) bool {
-	return link.Capability(agent.Capability) < link.HandoverChecks
 }
 
 // Switch lets the waiting agents of a comparison take over the account. The caller must be an operator. Switch does not

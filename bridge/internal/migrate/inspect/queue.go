@@ -24,7 +24,7 @@ const (
 )
 
 // ErrNoPlugin means that no plugin is available to run an inspection.
-var ErrNoPlugin = errors.New("no Clouddriver is connected, or its plugin is of version 0.5.0 or earlier")
+var ErrNoPlugin = errors.New("no Clouddriver is connected")
 
 // Queue passes inspections to the plugins of this bridge. The number of their workers limits the concurrency.
 type Queue struct {
@@ -87,7 +87,7 @@ func (q *Queue) enqueue(ctx context.Context, inspection *clouddriverv1.Inspectio
 	return ErrNoPlugin
 }
 
-// Dequeue waits for an inspection. It returns nil when ctx ends or stop is closed. The RPC keeps its released name,
+// Dequeue waits for an inspection. It returns nil when ctx ends or stop is closed. It serves the RPC
 // ClaimInspection.
 func (q *Queue) Dequeue(ctx context.Context, stop <-chan struct{}) *clouddriverv1.Inspection {
 	q.addWorkers(1)

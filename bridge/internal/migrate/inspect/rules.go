@@ -21,7 +21,7 @@ func (i *Inspector) decideByRules(ctx context.Context, account string,
 	access []*linkv1.Access) (denied, undecided []*linkv1.Access) {
 	rules, err := i.readRules(ctx, account, access)
 	if err != nil {
-		return nil, access // A plugin of 0.6.0 runs no rules review. The access reviews report any other failure.
+		return nil, access // The access reviews report the failure.
 	}
 
 	for _, a := range access {

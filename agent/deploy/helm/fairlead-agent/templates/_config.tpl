@@ -27,7 +27,11 @@
 {{- if has (dig "server" "host" "" (.Values.config | default dict)) (list "localhost" "127.0.0.1" "::1") -}}
 {{- fail "config.server.host must not be set, because the kubelet sends health probes to the pod IP" -}}
 {{- end -}}
-{{- include "fairlead-agent.checkNamespaces" . -}}
+{{- /* An omitted rbac.namespaces grants the whole cluster. An empty one can be the result of a failed template. */ -}}
+{{- $hasEmptyNamespaces := and (hasKey .Values.rbac "namespaces") (not .Values.rbac.namespaces) -}}
+{{- if and $hasEmptyNamespaces .Values.rbac.create (or (include "fairlead-agent.level" .) .Values.rbac.extraRules) -}}
+{{- fail "rbac.namespaces is empty; list the namespaces, or remove the key to grant access to the whole cluster" -}}
+{{- end -}}
 {{- include "fairlead-agent.checkAccounts" . -}}
 {{- $names := dict -}}
 {{- range .Values.accounts -}}
@@ -55,18 +59,7 @@ true
 {{- end -}}
 {{- end }}
 
-{{/* The default of kubernetes.cacheFields: reduced for a new agent, and otherwise the installed value. Without a cluster,
-every release looks new, so there is no default. Agents of 0.4 and earlier reject the key. */}}
-{{- define "fairlead-agent.defaultCacheFields" -}}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "fairlead-agent.fullname" .) -}}
-{{- if $installed -}}
-{{- dig "data" "fairlead-agent.yml" "" $installed | fromYaml | dig "kubernetes" "cacheFields" "" -}}
-{{- else if and .Release.IsInstall (not (regexMatch `^v?0\.[1-4]\.` (toString .Values.image.tag))) -}}
-{{- if include "fairlead-agent.hasCluster" . }}reduced{{ end -}}
-{{- end -}}
-{{- end }}
-
-{{/* fairlead-agent.yml. The optional .cacheFields is the default of kubernetes.cacheFields. */}}
+{{/* fairlead-agent.yml. It states cacheFields, because a pod of 0.7.0 reloads it during an upgrade. */}}
 {{- define "fairlead-agent.config" -}}
 {{- $tls := dict -}}
 {{- with .Values.bridge.caPin }}{{- $_ := set $tls "pin" . }}{{- end -}}
@@ -96,8 +89,7 @@ every release looks new, so there is no default. Agents of 0.4 and earlier rejec
 {{- end -}}
 {{- $accounts = append $accounts $account -}}
 {{- end -}}
-{{- $kubernetes := dict "accounts" $accounts -}}
-{{- with .cacheFields }}{{- $_ := set $kubernetes "cacheFields" . }}{{- end -}}
+{{- $kubernetes := dict "accounts" $accounts "cacheFields" "reduced" -}}
 {{- $config := dict
   "clouddriver" $clouddriver
   "kubernetes" $kubernetes

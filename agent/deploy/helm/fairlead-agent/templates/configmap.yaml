@@ -10,4 +10,4 @@ metadata:
     strategy.spinnaker.io/versioned: "false"
 data:
   fairlead-agent.yml: |
-    {{- include "fairlead-agent.config" (set . "cacheFields" (include "fairlead-agent.defaultCacheFields" .)) | nindent 4 }}
+    {{- include "fairlead-agent.config" . | nindent 4 }}

@@ -47,9 +47,6 @@ rules: {{- include "fairlead-agent.rules" (dict "level" $level "cluster" true "e
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  {{- with include "fairlead-agent.namespacesWarning" . }}
-  # {{ . }}
-  {{- end }}
   # roleRef is immutable, so each level has a separate binding.
   name: {{ $clusterName }}-{{ default "extra" $level }}
   labels: {{- $labels | nindent 4 }}

@@ -21,8 +21,7 @@ func preconditionOf(r *adminv1.SetGroupRequest) registry.Precondition {
 // SetGroup creates or replaces a dynamic group.
 func (g *GroupsHandler) SetGroup(ctx context.Context,
 	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
-	_, warnings, err := g.validateDefinition(ctx, r.Msg)
-	if err != nil {
+	if _, err := g.validateDefinition(ctx, r.Msg); err != nil {
 		return nil, toConnectError(err)
 	}
 	actor := admin.CallerFromContext(ctx).Actor()
@@ -32,34 +31,32 @@ func (g *GroupsHandler) SetGroup(ctx context.Context,
 	}
 	response := &adminv1.SetGroupResponse{}
 	if spec := g.Groups.Directory.FindSpec(name); spec != nil {
-		response.Warnings = append(warnings, g.Groups.Directory.DefinitionWarnings(spec)...)
+		response.Warnings = g.Groups.Directory.DefinitionWarnings(spec)
 		response.WaveProblem = g.Groups.Directory.State(spec).WaveProblem.Reason
 	}
 	return connect.NewResponse(response), nil
 }
 
-// validateDefinition checks a request without storing anything, and returns the warnings about the group's owners.
+// validateDefinition checks a request without storing anything.
 func (g *GroupsHandler) validateDefinition(ctx context.Context,
-	m *adminv1.SetGroupRequest) (change registry.DefinitionChange, warnings []string, err error) {
-	change, err = g.Registry.Validate(ctx, m.GetDefinition(), preconditionOf(m), newGroupAuthorizer(ctx))
+	m *adminv1.SetGroupRequest) (registry.DefinitionChange, error) {
+	change, err := g.Registry.Validate(ctx, m.GetDefinition(), preconditionOf(m), newGroupAuthorizer(ctx))
 	if err != nil {
-		return change, nil, err
+		return change, err
 	}
-	warnings, err = g.Groups.Directory.CheckDefinitionOwners(ctx, admin.VisibilityFromContext(ctx), &change.Spec)
-	return change, warnings, err
+	return change, g.Groups.Directory.CheckDefinitionOwners(ctx, admin.VisibilityFromContext(ctx), &change.Spec)
 }
 
-// CheckTokenOwner returns the warnings about the groups that a new token would expose, or the error that rejects it.
-func (g *GroupsHandler) CheckTokenOwner(ctx context.Context, patterns []string) ([]string, error) {
+// CheckTokenOwner returns an error if a new token would expose a group.
+func (g *GroupsHandler) CheckTokenOwner(ctx context.Context, patterns []string) error {
 	if err := g.Registry.Refresh(ctx); err != nil {
-		return nil, toConnectError(err)
+		return toConnectError(err)
 	}
-	warnings, err := g.Groups.Directory.CheckTokenOwner(ctx, admin.VisibilityFromContext(ctx), g.Registry.Specs(),
-		patterns)
+	err := g.Groups.Directory.CheckTokenOwner(ctx, admin.VisibilityFromContext(ctx), g.Registry.Specs(), patterns)
 	if err != nil {
-		return nil, toConnectError(err)
+		return toConnectError(err)
 	}
-	return warnings, nil
+	return nil
 }
 
 // DeleteGroup deletes a dynamic group.
@@ -71,11 +68,10 @@ func (g *GroupsHandler) DeleteGroup(ctx context.Context,
 	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil
 }
 
-// PreviewGroup returns the members and waves that a definition would give a group. It is a separate procedure instead
-// of a field of SetGroup, because an older bridge would ignore the field and save the definition.
+// PreviewGroup returns the members and waves that a definition would give a group.
 func (g *GroupsHandler) PreviewGroup(ctx context.Context,
 	r *connect.Request[adminv1.PreviewGroupRequest]) (*connect.Response[adminv1.PreviewGroupResponse], error) {
-	change, warnings, err := g.validateDefinition(ctx, r.Msg.GetChange())
+	change, err := g.validateDefinition(ctx, r.Msg.GetChange())
 	if err != nil {
 		return nil, toConnectError(err)
 	}
@@ -84,7 +80,6 @@ func (g *GroupsHandler) PreviewGroup(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	preview.Exists = change.Exists
-	preview.Warnings = append(warnings, preview.Warnings...)
 	return connect.NewResponse(preview), nil
 }
 

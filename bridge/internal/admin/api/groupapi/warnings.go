@@ -257,9 +257,9 @@ func supersedes(success, halted store.RolloutSummary) bool {
 	return success.Verb == halted.Verb || !action.IsRoutine() && action != history.PauseOrResume
 }
 
-// targetKey returns the key of a rollout's main object without the API group, which older bridges did not store.
+// targetKey returns the key of a rollout's main object without the API group, which a stored key can lack.
 func targetKey(r store.RolloutSummary) string {
-	kind, name, _ := strings.Cut(journal.KeysOf(r.TargetKey, r.Target), "/")
+	kind, name, _ := strings.Cut(cmp.Or(r.TargetKey, r.Target), "/")
 	kind, _, _ = strings.Cut(kind, ".")
 	return kind + "/" + name
 }

@@ -8,26 +8,26 @@ import (
 )
 
 func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
-	const web, replicaSet = "shop/Deployment web and 2 more", "shop/ReplicaSet web-v003"
+	const web, replicaSet = "deployment/shop/web", "replicaset/shop/web-v003"
 	for _, c := range []struct {
 		name, halted, group, verb, target string
 		startedAt                         int64
 		resolved                          bool
 	}{
-		{"undo", web, "eu", "undo rollout", "shop/deployment web", 2, true},
-		{"redeploy", web, "eu", "deploy", "shop/Deployment web and 1 more", 2, true},
-		{"sync", web, "eu", "sync", "shop/Deployment web", 2, true},
+		{"undo", web, "eu", "undo rollout", "deployment/shop/web", 2, true},
+		{"redeploy", web, "eu", "deploy", "deployment/shop/web", 2, true},
+		{"sync", web, "eu", "sync", "deployment/shop/web", 2, true},
 		{"earlier deploy", web, "eu", "deploy", web, 0, false},
 		{"other group", web, "us", "deploy", web, 2, false},
-		{"other namespace", web, "eu", "deploy", "bank/Deployment web", 2, false},
-		{"other name", web, "eu", "deploy", "shop/Deployment web-2", 2, false},
-		{"scale", web, "eu", "scale", "shop/deployment web", 2, false},
-		{"next version", replicaSet, "eu", "deploy", "shop/ReplicaSet web-v004", 2, true},
-		{"delete of that version", replicaSet, "eu", "delete", "shop/replicaSet web-v003", 2, true},
-		{"delete of another version", replicaSet, "eu", "delete", "shop/replicaSet web-v001", 2, false},
+		{"other namespace", web, "eu", "deploy", "deployment/bank/web", 2, false},
+		{"other name", web, "eu", "deploy", "deployment/shop/web-2", 2, false},
+		{"scale", web, "eu", "scale", "deployment/shop/web", 2, false},
+		{"next version", replicaSet, "eu", "deploy", "replicaset/shop/web-v004", 2, true},
+		{"delete of that version", replicaSet, "eu", "delete", "replicaset/shop/web-v003", 2, true},
+		{"delete of another version", replicaSet, "eu", "delete", "replicaset/shop/web-v001", 2, false},
 	} {
-		got := unresolvedRollouts([]store.RolloutSummary{{Group: "eu", Verb: "deploy", Target: c.halted, StartedAt: 1}},
-			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, Target: c.target, StartedAt: c.startedAt}})
+		got := unresolvedRollouts([]store.RolloutSummary{{Group: "eu", Verb: "deploy", TargetKey: c.halted, StartedAt: 1}},
+			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, TargetKey: c.target, StartedAt: c.startedAt}})
 		if resolved := len(got) == 0; resolved != c.resolved {
 			t.Errorf("%s: resolved = %t, want %t", c.name, resolved, c.resolved)
 		}

@@ -45,8 +45,8 @@ type IdentitiesHandler struct {
 	Trust  TrustManager
 	// PrepareJoin validates a token request that has declared permissions, and returns what its agent inherits.
 	PrepareJoin func(context.Context, *adminv1.CreateTokenRequest) (settings, rbacValues string, err error)
-	// CheckOwner returns the warnings about the groups that a token for patterns would expose, or rejects the token.
-	CheckOwner func(ctx context.Context, patterns []string) (warnings []string, err error)
+	// CheckOwner returns an error if a token for patterns would expose a group.
+	CheckOwner func(ctx context.Context, patterns []string) error
 	Log        *slog.Logger
 }
 
@@ -70,10 +70,8 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 	if err := spec.Validate(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	var warnings []string
 	if spec.IsOwner() {
-		var err error
-		if warnings, err = i.CheckOwner(ctx, spec.Patterns); err != nil {
+		if err := i.CheckOwner(ctx, spec.Patterns); err != nil {
 			return nil, err
 		}
 	}
@@ -89,7 +87,7 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	return connect.NewResponse(&adminv1.CreateTokenResponse{Id: id, Token: text, CaPin: i.Trust.Pin(),
-		InheritedSettings: inherited, RbacValues: rbacValues, Warnings: warnings}), nil
+		InheritedSettings: inherited, RbacValues: rbacValues}), nil
 }
 
 // ListTokens returns the metadata of the tokens whose accounts the caller can see.

@@ -17,7 +17,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/base/problem"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
-	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/permission"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -112,7 +111,6 @@ func (s *StatusHandler) listTokens(ctx context.Context, loadTokens tokenLoader) 
 
 	restoredAt, restoreErr := s.Store.LastRestore(ctx)
 	tokens.Err = cmp.Or(err, restoreErr)
-	tokens.Ownership = s.Ownership.Report()
 	if restoredAt != 0 {
 		tokens.LastRestore = time.UnixMilli(restoredAt)
 	}
@@ -133,11 +131,10 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 	}
 	count := s.Registry.Len()
 	status := &doctor.AccountsStatus{
-		List:          make([]doctor.Account, 0, count),
-		Declarations:  make([]*linkv1.Account, 0, count),
-		ByCacheFields: map[cachefields.Mode][]string{},
-		Permissions:   make(map[string]permission.Set, count),
-		Progress:      s.newProgress(admin.VisibilityFromContext(ctx)),
+		List:         make([]doctor.Account, 0, count),
+		Declarations: make([]*linkv1.Account, 0, count),
+		Permissions:  make(map[string]permission.Set, count),
+		Progress:     s.newProgress(admin.VisibilityFromContext(ctx)),
 	}
 	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
 		status.UsesFiat = selfCheck.FiatEnabled
@@ -162,9 +159,6 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 			permissions = permission.FromAccount(previous)
 		}
 		status.Permissions[o.Name] = permissions
-		if mode, isKnown := registered.CacheFields(); isKnown {
-			status.ByCacheFields[mode] = append(status.ByCacheFields[mode], o.Name)
-		}
 	}
 	return status
 }

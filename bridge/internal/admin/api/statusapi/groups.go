@@ -78,11 +78,9 @@ func (s *StatusHandler) ownerFinding(ctx context.Context, group string) (_ docto
 		return doctor.Finding{}, false
 	}
 
-	f := doctor.Finding{Level: doctor.Warning, Code: reasoncode.UnnamedOwners, Fix: registry.ExposureFix,
+	f := doctor.Finding{Level: doctor.Warning, Code: reasoncode.UnnamedOwners,
+		Fix:  "to allow rollouts, " + registry.ExposureFix,
 		Text: exposure.Describe(admin.VisibilityFromContext(ctx)), Command: exposure.Command()}
-	if s.Groups.Directory.RequireNamedOwners {
-		f.Fix = "to allow rollouts, " + f.Fix
-	}
 	if _, isDynamic := s.GroupRegistry.FindDynamic(group); !isDynamic {
 		f.Fix += ", in accounts.groups of the bridge configuration"
 		f.Command = ""

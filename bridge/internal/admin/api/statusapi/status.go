@@ -31,7 +31,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/migrate/handover"
-	"github.com/fairlead/fairlead/bridge/internal/migrate/ownership"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/logs"
 )
@@ -43,7 +42,6 @@ type StatusHandler struct {
 	Version, Release string
 	StartedAt        time.Time
 	Monitor          *status.Monitor
-	Ownership        *ownership.Reconciler
 	SupportCollector *support.Collector
 	Store            *store.Store
 	Keyring          *identity.Keyring
@@ -96,10 +94,6 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 	for _, f := range s.allProblems(ctx, own, fleet) {
 		response.Findings = append(response.Findings, f.ToProto())
 		response.Problems = append(response.Problems, f.String())
-		response.ProblemCodes = append(response.ProblemCodes, string(f.Code))
-		if f.Code.IsPollFailure() {
-			response.PollProblems = append(response.PollProblems, f.String())
-		}
 	}
 	response.Bridges = s.listBridges(own)
 	return connect.NewResponse(response), nil

@@ -19,8 +19,7 @@ const (
 )
 
 // ErrTokenRejected reports that the bridge's console did not accept the token.
-var ErrTokenRejected = errors.New("the bridge rejected the token; it may have expired or been revoked, " +
-	"or the bridge is too old to have a console")
+var ErrTokenRejected = errors.New("the bridge rejected the token; it may have expired or been revoked")
 
 // sessionTransport is an http.RoundTripper that stays logged in to the bridge's console.
 type sessionTransport struct {

@@ -465,9 +465,6 @@ sections:
       on `fairlead_cache_revision` and `fairlead_fence`, and neither table may be locked.
   - checks: [cache-audits]
     fix: Check the `cats_v1` tables for locks, changed columns and missing privileges.
-  - checks: [cache-fields]
-    fix: >-
-      Set the agent's `kubernetes.cacheFields` to `reduced`, or to `full` if another plugin reads cached manifests.
   - alerts: [FairleadAgentWatchesDown]
     codes: [ListFailed, KindForbidden]
     note: Spinnaker shows outdated resources of these kinds. The agent's `/watches` endpoint has each state and error.

@@ -27,9 +27,9 @@ const (
 	OwnerBuiltIn Owner = "built-in"
 )
 
-// ErrCannotConfirm means that a plugin is too old to report owners, or that no plugin has ever reported.
+// ErrCannotConfirm means that a replica does not report owners, or that no plugin has ever reported.
 var ErrCannotConfirm = errors.New("cannot confirm the change in Clouddriver; " +
-	"every Clouddriver replica must run with a plugin and a bridge later than version 0.5.0")
+	"every Clouddriver replica must run with the plugin")
 
 // WaitForOwner waits until every running Clouddriver replica, and at least one, reports that owner serves the name of a
 // built-in account. It returns ErrCannotConfirm without waiting. When ctx ends, the error wraps that of ctx, and names

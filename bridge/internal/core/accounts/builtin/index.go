@@ -45,7 +45,7 @@ type Account struct {
 	Owner Owner `json:"owner,omitempty"`
 	// Settings is the result of EncodeSettings. It is empty if the settings are unknown.
 	Settings json.RawMessage `json:"settings,omitempty"`
-	// Cache is nil if the plugin is too old to report it.
+	// Cache is nil until the plugin has reported it.
 	Cache *CacheSettings `json:"cache,omitempty"`
 	// Polls has the status of each of the replica's caching agents. It is nil unless the account is returning.
 	Polls map[string]PollStatus `json:"polls,omitzero"`

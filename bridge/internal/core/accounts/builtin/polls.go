@@ -21,7 +21,7 @@ const (
 	PollSucceeded PollStatus = "succeeded"
 	// PollDisabled means that no running replica caches the account.
 	PollDisabled PollStatus = "disabled"
-	// PollUnknown means that a replica is too old to report polls.
+	// PollUnknown means that a replica does not report polls.
 	PollUnknown PollStatus = "unknown"
 )
 

@@ -8,16 +8,16 @@ import (
 
 // Report lists the built-in accounts of one Clouddriver replica.
 type Report struct {
-	// Host names the replica in messages. It is empty if the plugin or its bridge is too old to report owners.
+	// Host names the replica in messages. It is empty if the replica does not report owners.
 	Host string
 	// PropertyNames lists the properties that the replica's Kubernetes accounts have, including unknown properties.
 	PropertyNames []string
-	// ReportsPolls is false if the plugin or its bridge is too old to set Account.Polls.
+	// ReportsPolls is false if the replica does not set Account.Polls.
 	ReportsPolls bool
 	Accounts     []Account
 }
 
-// reportEntry is an element of a stored report. Older bridges decode a report as a list of accounts, so the replica's
+// reportEntry is an element of a stored report. A report is a list of accounts, so the replica's
 // own fields are in an entry without a name, which conflicts with no account.
 type reportEntry struct {
 	Account

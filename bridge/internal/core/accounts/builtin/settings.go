@@ -20,7 +20,7 @@ var (
 	ErrNotDefined = errors.New("no built-in Kubernetes account has this name")
 	// ErrSettingsUnknown means that no plugin has reported, or that a replica has not reported an account's settings.
 	ErrSettingsUnknown = errors.New("its settings have not been reported; " +
-		"check that every Clouddriver replica runs with a plugin and a bridge later than version 0.5.0")
+		"check that every Clouddriver replica runs with the plugin")
 )
 
 // Settings returns the inherited properties of a built-in Kubernetes account as a declaration, with the defaults of

@@ -104,10 +104,8 @@ func (d *decider) matchesCluster() bool {
 	if IsCopy(bound, declared) || !hasNewCredentials(bound, declared) {
 		return false
 	}
-	if declared.GetClusterUnverified() {
-		return true // This may be the bound cluster with a new CA. The agent checks that before it uses the cluster.
-	}
-	return !d.name.RequiresMoveApproval
+	// This may be the bound cluster with a new CA. The agent checks that before it uses the cluster.
+	return declared.GetClusterUnverified()
 }
 
 // IsSameCluster reports whether a declaration may be for the cluster of a stored account.
@@ -235,7 +233,7 @@ func withClusterBinding(bound, declared *linkv1.Account) *linkv1.Account {
 	next.MovedFrom = bound.GetMovedFrom()
 	if !IsSameCluster(bound, next) {
 		next.ApprovedCluster = ""
-		next.MovedFrom = unapprovedOrigin(bound, next)
+		next.MovedFrom = nil
 	}
 	return next
 }
@@ -265,18 +263,4 @@ func clusterToBind(bound []string, d *linkv1.Account) []string {
 		return append(declared, clusterid.UID(bound))
 	}
 	return declared
-}
-
-// unapprovedOrigin returns the value of MovedFrom after a move to the cluster of next.
-func unapprovedOrigin(bound, next *linkv1.Account) []string {
-	if IsMoveApproved(bound, next) {
-		return nil
-	}
-	if len(bound.GetMovedFrom()) == 0 {
-		return bound.GetCluster()
-	}
-	if clusterid.IsSame(bound.GetMovedFrom(), next.GetCluster()) {
-		return nil // The account has returned.
-	}
-	return bound.GetMovedFrom()
 }

@@ -65,7 +65,7 @@ func (i Identity) IssuerPatterns() []string {
 	if i.isManager() {
 		return i.Manager
 	}
-	return i.Team // A team's token from 0.5.0 has only these.
+	return i.Team
 }
 
 // checkForeignGroups rejects a declaration that would change a foreign group.
@@ -128,7 +128,7 @@ func IsNewToManagers(stored *Account, i Identity) bool {
 		return true
 	}
 	if stored.Owner.Text == i.Subject {
-		return false // An older bridge stored the account without the prefix.
+		return false // The token declared the account before it got its limits.
 	}
 	return !stored.Owner.isManager()
 }

@@ -29,11 +29,9 @@ type Name struct {
 	// UnservableReason is the reason why the agent must not serve the dynamic account, or "".
 	UnservableReason string
 
-	Policy Policy
-	// RequiresMoveApproval is true if new credentials for another cluster need an operator's approval.
-	RequiresMoveApproval bool
-	Liveness             Liveness
-	Quota                Quota
+	Policy   Policy
+	Liveness Liveness
+	Quota    Quota
 
 	// Lookup is nil until a verdict has asked for it.
 	Lookup *Lookup
@@ -151,6 +149,4 @@ type Identity struct {
 	// Team has the account patterns of the team that issued the agent's token. Manager has those of a manager of either
 	// role.
 	Team, Manager []string
-	// IsOlderTeamToken is true for a token that a team created before tokens recorded that.
-	IsOlderTeamToken bool
 }

@@ -24,12 +24,12 @@ type Quota struct {
 	Total, Owned Usage
 }
 
-// The label values of the metric are released, so they keep the earlier names of renamed settings.
+// The label values of the metric are the names of the settings.
 const (
 	accountsLabel            = "accounts.maximum"
 	bytesLabel               = "accounts.maximumBytes"
-	accountsPerIdentityLabel = "accounts.maximumOfIdentity"
-	bytesPerIdentityLabel    = "accounts.maximumBytesOfIdentity"
+	accountsPerIdentityLabel = "accounts.maximumPerIdentity"
+	bytesPerIdentityLabel    = "accounts.maximumBytesPerIdentity"
 )
 
 // LimitLabels returns all values of Verdict.ExceededLimit.

@@ -13,8 +13,7 @@ import (
 const (
 	// teamPrefix starts the owner of an account that only a team's agents have declared.
 	teamPrefix = "team "
-	// managerPrefix starts the owner of an account that a manager's agent serves, unless a team owns the account. The
-	// fact is part of the owner, because bridges of every release preserve that text.
+	// managerPrefix starts the owner of an account that a manager's agent serves, unless a team owns the account.
 	managerPrefix = "manager "
 )
 
@@ -22,8 +21,6 @@ const (
 type Owner struct {
 	// Text is stored. It is the identity's subject with an optional prefix, or "" if it was not recorded.
 	Text string
-	// IsOlderTeamToken is true for a token that a team created before tokens recorded that.
-	IsOlderTeamToken bool
 }
 
 // Subject returns the text without the prefix of a manager.
@@ -31,9 +28,7 @@ func (o Owner) Subject() string { return strings.TrimPrefix(o.Text, managerPrefi
 
 func (o Owner) hasManagerPrefix() bool { return strings.HasPrefix(o.Text, managerPrefix) }
 
-func (o Owner) hasTeamPrefix() bool { return strings.HasPrefix(o.Text, teamPrefix) }
-
-func (o Owner) isTeam() bool { return o.hasTeamPrefix() || o.IsOlderTeamToken }
+func (o Owner) isTeam() bool { return strings.HasPrefix(o.Text, teamPrefix) }
 
 func (o Owner) isManager() bool { return o.hasManagerPrefix() || o.isTeam() }
 
@@ -52,7 +47,7 @@ func (i Identity) isManager() bool { return len(i.Manager) > 0 }
 // NextOwner returns the owner of an account after an identity has declared it. stored is nil for a new account.
 func NextOwner(stored *Account, i Identity) Owner {
 	owner := ownerWithoutManagerPrefix(stored, i)
-	if i.isManager() && !owner.hasManagerPrefix() && !owner.hasTeamPrefix() {
+	if i.isManager() && !owner.isManager() {
 		owner.Text = managerPrefix + owner.Text
 	}
 	return owner
@@ -64,18 +59,15 @@ func (d *decider) nextOwner() Owner { return NextOwner(d.name.Account, d.identit
 // that is not a team's, and a manager to any identity that is not a manager's.
 func ownerWithoutManagerPrefix(stored *Account, i Identity) Owner {
 	if i.isTeam() {
-		if stored == nil || stored.Owner.IsOlderTeamToken {
+		if stored == nil {
 			return Owner{Text: teamPrefix + i.Subject}
 		}
 		return stored.Owner
 	}
 
-	own := Owner{Text: i.Subject, IsOlderTeamToken: i.IsOlderTeamToken}
+	own := Owner{Text: i.Subject}
 	if stored == nil || stored.Owner.Text == "" {
 		return own
-	}
-	if i.IsOlderTeamToken {
-		return stored.Owner
 	}
 	replacesManager := stored.Owner.hasManagerPrefix() && !i.isManager()
 	if stored.Owner.isTeam() || replacesManager {

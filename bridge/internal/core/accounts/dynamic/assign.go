@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/core/identity"
 	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
@@ -89,7 +88,7 @@ func (s *Service) OnSessionClosed(session string) {
 // OnAssignmentFailed records an agent's report that it cannot serve an assigned account.
 func (s *Service) OnAssignmentFailed(session string, result *linkv1.Assigned) {
 	s.recordRejection(session, result.GetAccount(), result.GetRevision(),
-		legacy.ProblemCode(result.GetProblemCode(), result.GetProblem()), result.GetProblem())
+		reasoncode.OfMessage(result.GetProblemCode(), result.GetProblem()), result.GetProblem())
 }
 
 // OnAccountRejected records that the registry rejected an agent's declaration of an account.
@@ -317,7 +316,7 @@ func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte
 			next.rejectionCount = previous.rejectionCount
 		}
 		sess.sentAssignments[name] = next
-		reason := unsupportedReason(sess.Agent, kubeconfig)
+		var reason string
 		switch {
 		case errors.Is(decryptErr, identity.ErrWrongKey):
 			reason = "the kubeconfig was encrypted with a key that is not in the bridge's keyFile"

@@ -10,8 +10,6 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 	"github.com/fairlead/fairlead/internal/limits"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // MaxKubeconfigBytes is the maximum size of a kubeconfig.
@@ -97,22 +95,6 @@ func validateContext(selected *kubeconfig.Context, servers []string) error {
 		}
 	}
 	return validateServer("server", c.Server, servers)
-}
-
-// unsupportedReason returns the reason why an older agent cannot use the kubeconfig, or "" if it can.
-func unsupportedReason(agent *linkv1.Agent, content []byte) string {
-	if link.Capability(agent.GetCapability()) >= link.CloudTokens {
-		return ""
-	}
-	file, err := kubeconfig.Parse(content)
-	if err != nil {
-		return ""
-	}
-	if selected, err := file.Context(""); err != nil || selected.User.Exec == nil {
-		return ""
-	}
-	return fmt.Sprintf("exec: agent version %s cannot generate tokens for dynamic accounts; upgrade the agent, or %s",
-		agent.GetVersion(), cloudexec.UnsupportedCommandHint)
 }
 
 // validateServer rejects an address that agents must not connect to. field is the kubeconfig field for the error

@@ -2,19 +2,9 @@ package dynamic
 
 import (
 	"encoding/binary"
-	"log/slog"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf16"
-
-	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/core/identity"
-	"github.com/fairlead/fairlead/bridge/internal/core/session/directory"
-	"github.com/fairlead/fairlead/bridge/internal/core/store"
-	"github.com/fairlead/fairlead/internal/cloudexec"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // A dynamic account must accept every format that an agent accepts from a file.
@@ -88,33 +78,5 @@ func TestMinifyKubeconfig_AcceptsCloudExecCommands(t *testing.T) {
 		`{name: AWS_ACCESS_KEY_ID, value: k}, {name: AWS_SECRET_ACCESS_KEY, value: s}, {name: AWS_ROLE_ARN,`, 1)
 	if _, err := MinifyKubeconfig([]byte(withAccessKey), "", nil); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestSendAssignment_SkipsAgentWithoutCloudTokens(t *testing.T) {
-	log := slog.New(slog.DiscardHandler)
-	registry := accounts.New(accounts.Options{Directory: directory.New(directory.Options{Log: log}), Log: log})
-	s := New(Options{Registry: registry, Log: log})
-	assigned := map[string]bool{}
-	for name, capability := range map[string]link.Capability{"of-0.1.0": link.Dynamic, "new": link.CloudTokens} {
-		s.sessions[name] = &sessionState{placement: "zone a", sentAssignments: map[string]assignment{},
-			Session: Session{ID: name,
-				Agent:          &linkv1.Agent{Name: name, Version: "v0.1.0", Capability: uint32(capability)},
-				Identity:       identity.Identity{Patterns: []string{"*"}},
-				SendAssignment: func(a *linkv1.Assign) { assigned[a.GetAccount()+" to "+name] = true }}}
-	}
-	for account, content := range map[string]string{"cloud": eksKubeconfig, "plain": twoContextKubeconfig} {
-		s.putIfNewer(store.DynamicAccount{Name: account, State: string(Activating), Placement: "zone a", Revision: 1,
-			StateChangedAt: time.Now().UnixMilli()})
-		s.sendAssignment(account, 1, []byte(content), nil, []*sessionState{s.sessions["of-0.1.0"], s.sessions["new"]})
-	}
-	if len(assigned) != 3 || assigned["cloud to of-0.1.0"] {
-		t.Errorf("assignments: %v", assigned)
-	}
-	if problem := s.assignmentResults["cloud"]["of-0.1.0"].ErrorMessage; !strings.Contains(problem,
-		"agent version v0.1.0") ||
-		!strings.Contains(problem, "upgrade the agent") ||
-		!strings.Contains(problem, cloudexec.UnsupportedCommandHint) {
-		t.Errorf("problem: %q", problem)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -146,7 +145,7 @@ func (s *Service) rejectionReason(row store.DynamicAccount) (code reasoncode.Cod
 		if result.ErrorMessage == "" || result.Revision != row.Revision || result.Attempt != row.Attempt {
 			return "", ""
 		}
-		code = cmp.Or(code, legacy.ProblemCode(result.ErrorCode, result.ErrorMessage))
+		code = cmp.Or(code, reasoncode.OfMessage(result.ErrorCode, result.ErrorMessage))
 		reason = appendReason(reason, agent.Name+": "+result.ErrorMessage)
 	}
 	return code, truncate.Message(reason, maxRejectionLength)

@@ -30,7 +30,7 @@ func (s *Service) refresh(ctx context.Context) error {
 		}
 	}
 	s.mu.Unlock()
-	rows, err := s.readRows(ctx, updated)
+	rows, err := s.opts.Store.DynamicAccounts(ctx, updated)
 	if err != nil {
 		return err
 	}

@@ -247,7 +247,7 @@ func (s *Service) timeUntilDue(row store.DynamicAccount) time.Duration {
 
 // reloadRow reads a row from the database and updates the in-memory copy.
 func (s *Service) reloadRow(ctx context.Context, name string) (store.DynamicAccount, error) {
-	rows, err := s.readRows(ctx, []string{name})
+	rows, err := s.opts.Store.DynamicAccounts(ctx, []string{name})
 	if err != nil {
 		return store.DynamicAccount{}, err
 	}

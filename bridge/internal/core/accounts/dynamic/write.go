@@ -6,20 +6,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/base/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/core/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
-
-// readRows reads accounts from the database, and adds the reason codes that older bridges do not write.
-func (s *Service) readRows(ctx context.Context, names []string) ([]store.DynamicAccount, error) {
-	rows, err := s.opts.Store.DynamicAccounts(ctx, names)
-	for i, row := range rows {
-		rows[i].ReasonCode = legacy.ProblemCode(row.ReasonCode, row.Reason)
-	}
-	return rows, err
-}
 
 // accountFromRow converts a row to the state machine's Account.
 func accountFromRow(row store.DynamicAccount) Account {

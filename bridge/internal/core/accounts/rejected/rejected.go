@@ -44,7 +44,7 @@ type Account struct {
 	Name, Agent, Bridge, Reason string
 	// Identity is the subject of the agent's identity.
 	Identity string
-	// Instance is the ID of the agent's process. It is empty for a load failure, and if an older bridge has the agent.
+	// Instance is the ID of the agent's process. It is empty for a load failure.
 	Instance string
 	Since    time.Time
 	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
@@ -78,10 +78,6 @@ type Store interface {
 
 // Tracker tracks rejected accounts. It is safe for concurrent use.
 type Tracker struct {
-	// AwaitsHandover reports whether a built-in account serves a name. It classifies the rejections of older bridges,
-	// which store no verdict. It may be nil, and must be set before Run.
-	AwaitsHandover func(name string) bool
-
 	store      Store
 	bridgeName string
 	log        *slog.Logger
@@ -300,7 +296,7 @@ func (a *Tracker) List() []Account {
 			Identity:    r.Identity,
 			Instance:    r.Instance,
 			LoadFailure: r.LoadFailure,
-			IsWaiting:   a.isWaiting(r),
+			IsWaiting:   r.Verdict == reasoncode.WaitingForHandover,
 			Blockers:    blockersOf(r),
 			Since:       time.UnixMilli(r.RejectedAt),
 		})
@@ -316,13 +312,6 @@ func blockersOf(r store.Rejection) []string {
 	subjects := strings.FieldsFunc(r.Blockers+","+r.PlanBlockers, func(c rune) bool { return c == ',' })
 	slices.Sort(subjects)
 	return slices.Compact(subjects)
-}
-
-func (a *Tracker) isWaiting(r store.Rejection) bool {
-	if r.Verdict != "" || r.LoadFailure != "" {
-		return r.Verdict == reasoncode.WaitingForHandover
-	}
-	return a.AwaitsHandover != nil && a.AwaitsHandover(r.Account)
 }
 
 // FirstPerAccount returns the first rejection of each account in list, sorted by name. It modifies list.

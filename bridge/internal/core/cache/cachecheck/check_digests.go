@@ -66,7 +66,7 @@ func (s *Scheduler) planReads(accounts []string, b budget) (plan readPlan, isDue
 	var scheduled []candidate
 	for _, e := range entries {
 		sess := s.opts.Sessions.CachingSession(e.account)
-		if sess == nil || (!e.hasEvidence && sess.HasOwnTimers()) {
+		if sess == nil {
 			continue
 		}
 		isDue[e.account] = true

@@ -20,8 +20,7 @@
 // the checks, and a resumed attach needs no comparison.
 //
 // The bridge announces the period of the digests to the agent, and sends it the digests in one frame (see "Audits" in
-// proto/link/PROTOCOL.md). Agents of 0.5.0 and earlier always use their own timers, so only the last two rules apply to
-// their digests.
+// proto/link/PROTOCOL.md).
 //
 // # The budget
 //
@@ -56,7 +55,7 @@
 // # Lost and polled rows
 //
 // Samples are real rows, because a marker row survives a DELETE of one account, and a table is never empty under churn.
-// Outside its period, a busy account or an older agent compares only the row groups that have shrunk, because a
+// Outside its period, a busy account compares only the row groups that have shrunk, because a
 // comparison delays writes. Package cacherepair handles the losses that comparisons find. Only the agent knows what it
 // has omitted and which changes are unacknowledged, so it reports those itself (agent/internal/session/cache_check.go).
 //

@@ -43,8 +43,6 @@ type Session interface {
 	// GroupsToCheck returns the row groups that are in sync. It returns none while the account waits for a repair,
 	// because a check would start the account's resyncs out of turn.
 	GroupsToCheck(account string) []link.GroupSize
-	// HasOwnTimers reports whether the agent is too old to rely on the bridge's periodic checks.
-	HasOwnTimers() bool
 	// LastComparedDigest returns the result of link.Bridge.LastComparedDigest.
 	LastComparedDigest(account string, g *linkv1.Group) *link.Rows
 	// Update calls update with the session's state machine, and then runs the resulting actions.

@@ -30,7 +30,6 @@ type fakeBridge struct {
 }
 
 type fakeState struct {
-	hasOwnTimers                    bool
 	populated                       map[cats.Group]bool
 	relocated                       map[cats.Type]bool
 	tablesErr, digestsErr, fenceErr error
@@ -72,7 +71,6 @@ func (f *fakeBridge) state() fakeState {
 
 func (f *fakeBridge) CachedAccounts() []string             { return slices.Clone(f.accounts) }
 func (f *fakeBridge) CachingSession(string) Session        { return f }
-func (f *fakeBridge) HasOwnTimers() bool                   { return f.state().hasOwnTimers }
 func (f *fakeBridge) Update(func(time.Time, *link.Bridge)) {}
 func (f *fakeBridge) StartRecorded(context.Context) error  { return f.state().fenceErr }
 func (f *fakeBridge) RequestAll()                          {}
@@ -144,15 +142,6 @@ func TestScheduler_ChecksRelocatedKindInAllAccounts(t *testing.T) {
 		got := f.run(defaultIntervals.Tick, func() { f.relocated = map[cats.Type]bool{"pod": true} })
 		if got != len(f.accounts) {
 			t.Errorf("%d accounts were checked", got)
-		}
-	})
-}
-
-func TestScheduler_GivesOlderAgentsOnlyTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, _ := startFakeBridge(t, fakeState{})
-		if got := f.run(30*defaultIntervals.Tick, func() { f.hasOwnTimers = true }); got != 30 {
-			t.Errorf("30 ticks checked %d accounts", got)
 		}
 	})
 }

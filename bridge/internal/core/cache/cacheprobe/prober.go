@@ -20,8 +20,6 @@ const (
 	writeTimeout  = 5 * time.Second
 	// maxWriteFailures consecutive failures are tolerated.
 	maxWriteFailures = 2
-	// writesPerRowID makes the marker's ID change every two minutes, because older plugins cannot read a body.
-	writesPerRowID = 12
 )
 
 // Store is the part of store.Store that a Prober uses.
@@ -76,7 +74,7 @@ func (p *Prober) Probe() *clouddriverv1.CacheProbe {
 		return nil
 	}
 	return &clouddriverv1.CacheProbe{Id: p.probeID(p.sequence), Type: string(store.MarkerType),
-		RowId: p.rowID(p.sequence), ReadMarkers: true, TableTypes: p.types}
+		RowId: p.markerName, ReadMarkers: true, TableTypes: p.types}
 }
 
 // WriteError returns why the writes of the marker keep failing, or nil.
@@ -116,7 +114,7 @@ func (p *Prober) writeMarker(ctx context.Context) (types []string, err error) {
 
 	next := p.sequence + 1 // Only this goroutine changes the sequence.
 	body := fmt.Sprintf(`{"attributes":{"sequence":%d},"id":%q,"relationships":{},"ttlSeconds":-1}`, next, p.markerName)
-	marker := store.Row{ID: p.rowID(next), CachingAgent: p.markerName, Body: body}
+	marker := store.Row{ID: p.markerName, CachingAgent: p.markerName, Body: body}
 	table, _ := p.tables(store.MarkerType)
 	return types, p.opts.Store.PutMarker(ctx, table, marker)
 }
@@ -171,10 +169,6 @@ func (p *Prober) recordWrite(types []string, err error) {
 }
 
 func (p *Prober) probeID(sequence int64) string { return fmt.Sprintf("%s/%d", p.markerName, sequence) }
-
-func (p *Prober) rowID(sequence int64) string {
-	return fmt.Sprintf("%s-%d", p.markerName, sequence/writesPerRowID)
-}
 
 func (p *Prober) tables(t cats.Type) (rows, links string) {
 	dialect := p.opts.Store.Dialect()

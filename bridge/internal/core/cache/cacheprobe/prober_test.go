@@ -23,7 +23,7 @@ func TestProber_KeepsOneMarkerAndReplacesALostOne(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
 	p := New(Options{Store: d.Open(t), TableNamespace: "prod"})
-	for range writesPerRowID + 1 {
+	for range 13 {
 		mustWrite(t, p)
 	}
 	bodies := d.QueryStrings(t, "SELECT body FROM "+markerTable)

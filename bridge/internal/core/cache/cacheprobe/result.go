@@ -78,7 +78,7 @@ func (p *Prober) Evaluate(previous Result, report *clouddriverv1.GetStatusReques
 
 	switch {
 	case reads == nil:
-		return p.evaluateOlderPlugin(previous, report.GetCacheProbeResult())
+		return previous.WithoutSuccess()
 	case reads.GetUnansweredLookups() >= minFailedLookups && reads.GetTableMissing():
 		return p.describeFailure(previous, Missing, reads)
 	case reads.GetUnansweredLookups() >= minFailedLookups:
@@ -124,28 +124,6 @@ func (p *Prober) sequenceAt(t time.Time) (int64, bool) {
 		}
 	}
 	return 0, false
-}
-
-// evaluateOlderPlugin evaluates a plugin of 0.5.0 or earlier, which reports only whether a row exists. It repeats its
-// last answer while its lookups fail, and that answer can be for another bridge.
-func (p *Prober) evaluateOlderPlugin(previous Result, answer *clouddriverv1.CacheProbeResult) Result {
-	for written := p.sequence; written > p.sequence-minMissedWrites; written-- {
-		if answer.GetProbeId() != p.probeID(written) {
-			continue
-		}
-		if answer.GetFound() {
-			return Result{State: Readable, newestRead: written}
-		}
-		if previous.newestRead == 0 {
-			previous.newestRead = written // One miss proves nothing, because the row's ID may just have changed.
-		}
-		if written-previous.newestRead >= minMissedWrites {
-			return Result{State: Missing, newestRead: previous.newestRead}
-		}
-		return previous.WithoutSuccess()
-	}
-	previous.newestRead = 0 // The writes without an answer are not misses.
-	return previous.WithoutSuccess()
 }
 
 func (p *Prober) describeFailure(previous Result, state State, reads *clouddriverv1.CacheReads) Result {

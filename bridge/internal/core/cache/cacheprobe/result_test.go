@@ -199,20 +199,6 @@ func TestEvaluate_ToleratesShortFaults(t *testing.T) {
 	}
 }
 
-func TestEvaluate_OlderPluginFailsOnlyWithAnAnswer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := startFakePlugin(t, false)
-		p.isOlder = true
-		p.expectAfter(t, time.Hour, fault{isFailing: true}, Unknown)
-		p.expectAfter(t, time.Minute, fault{}, Readable)
-		p.expectAfter(t, time.Minute, fault{isFailing: true}, Unknown)
-		p.expectAfter(t, time.Minute, fault{lag: otherDatabaseLag}, Missing)
-		p.expectAfter(t, time.Hour, fault{isFailing: true}, Missing)
-		p.expectAfter(t, time.Minute, fault{}, Readable)
-		p.expectAfter(t, 3*time.Minute, fault{isStalled: true}, Missing)
-	})
-}
-
 func TestEvaluate_PollingModeNeedsOnlyAResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startFakePlugin(t, true)

@@ -51,7 +51,7 @@ type Runner struct {
 type request struct {
 	kind string
 	// relistID identifies the relist that the resync is waiting for, and is 0 once the comparison has begun. relisted
-	// is the agent's response, or nil if the agent cannot relist.
+	// is the agent's response.
 	relistID         uint64
 	relisted         *linkv1.Relisted
 	pendingRowGroups map[cats.Group]*adminv1.ResyncedGroup
@@ -61,7 +61,7 @@ type request struct {
 }
 
 // Resync makes the agent list an account's resources from the API server, and then compares the cached rows, including
-// their bodies, with the agent's records. An older agent only compares. An empty kind selects all kinds. Resync waits
+// their bodies, with the agent's records. An empty kind selects all kinds. Resync waits
 // until every row group that could be listed is either in sync or has exhausted its retries.
 func (runner Runner) Resync(ctx context.Context, account, kind string) (*adminv1.ResyncAccountResponse, error) {
 	sess := runner.CachingSession(account)

@@ -66,7 +66,7 @@ func newPolicySet(c *config.Config) *policySet {
 		cache:                 config.Cache{Policies: c.Cache.Policies},
 		accounts:              c.Accounts.Policies,
 		groups:                c.Accounts.Groups,
-		circuitBreakerPercent: c.Accounts.GroupBrake,
+		circuitBreakerPercent: c.Accounts.CircuitBreakerPercent,
 		failAfter:             c.Health.FailAfter,
 		healthRules:           readiness.NewRules(c.Health.Rules...),
 	}
@@ -102,8 +102,8 @@ func (p *policySet) forAccount(account string) accounts.Policy {
 			LogLevel:         s.LogLevel,
 			RequestRate:      s.Limits.RequestsPerSecond,
 			RequestBurst:     s.Limits.RequestBurst,
-			RequestsAtOnce:   s.Limits.RequestsAtOnce,
-			OperationsAtOnce: s.Limits.OperationsAtOnce,
+			RequestsAtOnce:   s.Limits.MaxConcurrentRequests,
+			OperationsAtOnce: s.Limits.MaxConcurrentOperations,
 			InventoryRate:    s.Limits.InventoryRequestsPerSecond,
 			InventoryBurst:   s.Limits.InventoryRequestBurst,
 		}

@@ -11,7 +11,7 @@ import (
 func TestReload_NamesTheSettingsThatRequireARestart(t *testing.T) {
 	_, update := newTestWatcher(t, "")
 	for settings, want := range map[string]string{
-		"operations: {absentWait: 3s}":                         "[operations.agentWaitTimeout]",
+		"operations: {agentWaitTimeout: 3s}":                   "[operations.agentWaitTimeout]",
 		"cache: {checkInterval: 5m}":                           "[cache.checkInterval]", // The default adapts.
 		"name: private\nlog.level: warn\nhealth.failAfter: 1m": `"[name log.level]"`,
 	} {
@@ -24,7 +24,7 @@ func TestReload_NamesTheSettingsThatRequireARestart(t *testing.T) {
 
 func TestReload_AppliesTheCircuitBreakerPercent(t *testing.T) {
 	w, update := newTestWatcher(t, "")
-	log := update("accounts: {groupBrake: 5}")
+	log := update("accounts: {circuitBreakerPercent: 5}")
 	if got := w.policies.CircuitBreakerPercent(); got != 5 || strings.Contains(log, "restart") {
 		t.Errorf("got %d, and logged %q", got, log)
 	}

@@ -10,7 +10,7 @@ const (
 	UserPath = "/v1/whoami"
 )
 
-// AccessTokenHeader carries Tokens.AccessToken. It is separate from Authorization, so that older bridges ignore it.
+// AccessTokenHeader carries Tokens.AccessToken. Authorization has the ID token.
 const AccessTokenHeader = "Fairlead-Access-Token"
 
 // Settings are what the CLI needs to log in. None of them is secret.

@@ -243,7 +243,7 @@ func (t *Manager) SetAuthority(authority *identity.Authority) {
 		t.log.Warn("cannot determine the hostname; omitting it from the certificate", "error", err)
 	}
 	names := t.cfg.Agents.TLSNames
-	if ownHost, _, err := net.SplitHostPort(t.cfg.Agents.Own); err == nil && ownHost != "" {
+	if ownHost, _, err := net.SplitHostPort(t.cfg.Agents.DirectAddress); err == nil && ownHost != "" {
 		names = append(slices.Clone(names), ownHost)
 	}
 	getCert := authority.ServerCertificate(identity.ServerNames(host, names))

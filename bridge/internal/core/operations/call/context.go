@@ -14,7 +14,7 @@ type Caller struct {
 	// DisplayName replaces User in records if it is set. Agents always impersonate User.
 	DisplayName string
 	// Access limits the members that a Spinnaker user can reach through a group. It is nil for users of the admin API,
-	// which has its own roles, and for older plugins. It is not stored, because each call brings the current value.
+	// which has its own roles. It is not stored, because each call brings the current value.
 	Access *clouddriverv1.UserAccess `json:"-"`
 	// IsTeam is true for a team role of the admin API, which must stay within the namespaces of each account. It is
 	// stored, so that the limit also applies to a rollback that resumes later.

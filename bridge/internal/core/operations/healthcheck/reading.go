@@ -34,7 +34,7 @@ type Reading struct {
 	// healthyAt is when the ready containers will have stayed up long enough. It is zero if there is no such wait.
 	healthyAt time.Time
 	// isUnconfirmed is true if a workload is healthy, but a container has no readiness probe and the agent did not read
-	// the pods, because it is too old or lacks the permission.
+	// the pods, because it lacks the permission.
 	isUnconfirmed bool
 }
 

@@ -278,8 +278,7 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 	if err != nil {
 		return nil, err
 	}
-	// Set TakesReturned, so that the peer sends back an operation that it cannot forward to the agent. Bridges of
-	// release 0.1.0 do not set this flag, and the peer closes their relay instead.
+	// Bridges of 0.7.0 need both flags.
 	open := &peerv1.OpenRelay{Session: rl.sessionID, TakesReturned: true, TakesClosing: true}
 	if err := stream.Send(&peerv1.RelayRequest{Request: &peerv1.RelayRequest_Open{Open: open}}); err != nil {
 		return nil, err

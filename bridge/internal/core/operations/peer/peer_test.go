@@ -44,7 +44,6 @@ func TestRelay_BetweenBridges(t *testing.T) {
 		{"stale directory entry reports a disconnected agent", testStaleDirectoryEntry},
 		{"rejects frames for the relaying bridge's own operations", testRejectsForeignID},
 		{"ends an invalid or stuck relay with a status", testServerEndsRelay},
-		{"sends no field that the other bridge's agent would ignore", testRelayKeepsAgentCapability},
 		{"uses agents of all bridges only in distributed mode", testDistributedMode},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -140,7 +140,7 @@ func (c *Client) probe(ctx context.Context, b store.Bridge) probeResult {
 	defer connection.Close()
 	response, err := peerv1.NewPeerServiceClient(connection).Probe(ctx, &peerv1.ProbeRequest{})
 	switch {
-	case err == nil, status.Code(err) == codes.Unimplemented: // An older bridge has also passed the handshake.
+	case err == nil:
 		return probeResult{response: response}
 	case rejection.Load() != nil:
 		return *rejection.Load()

@@ -168,9 +168,8 @@ func TestProbe_ReportsOnlyLastingFailuresOfLiveBridges(t *testing.T) {
 		}
 	}
 	finding := problem.Finding{Check: "c", Level: problem.Warning, Code: reasoncode.Expiring, Text: "t", Fix: "f"}
-	older := servePeer(t, ca.PeerServerConfig("there"), peerv1.UnimplementedPeerServiceServer{})
 	for address, want := range map[string]map[string][]problem.Finding{
-		older: {}, serve(ca, "there"): {"there": {}}, serve(ca, "there", finding): {"there": {finding}},
+		serve(ca, "there"): {"there": {}}, serve(ca, "there", finding): {"there": {finding}},
 	} {
 		p := newProber(ca, address)
 		if got := p.probe(t, 6); got != nil || !reflect.DeepEqual(p.RemoteProblems(), want) {

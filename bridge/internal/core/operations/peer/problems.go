@@ -109,7 +109,7 @@ func (s *peerState) fix() string {
 }
 
 // RemoteProblems returns the problems of the other bridges, by name. It has an entry, which can be empty, for each
-// bridge that responded to its last probe. A bridge of version 0.4.0 or earlier has none: its problems are unknown.
+// bridge that responded to its last probe.
 func (c *Client) RemoteProblems() map[string][]problem.Finding {
 	byBridge := map[string][]problem.Finding{}
 	for _, state := range c.currentPeers() {

@@ -22,17 +22,13 @@ import (
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
-// oldServer is a fake of a release that lists its sessions without write counts, and supports no other query.
-type oldServer struct {
+// emptyServer is a fake bridge that supports no query.
+type emptyServer struct {
 	peerv1.UnimplementedPeerServiceServer
 }
 
-func (oldServer) Serving(context.Context, *peerv1.ServingRequest) (*peerv1.ServingResponse, error) {
-	return &peerv1.ServingResponse{Sessions: []*peerv1.ServingSession{{Session: "s"}}}, nil
-}
-
 // Relay reads the request before it fails, so that the error arrives in place of the confirmation.
-func (s oldServer) Relay(stream peerv1.PeerService_RelayServer) error {
+func (s emptyServer) Relay(stream peerv1.PeerService_RelayServer) error {
 	if _, err := stream.Recv(); err != nil {
 		return err
 	}
@@ -74,7 +70,7 @@ func newFleet(t *testing.T) fleet {
 		"caching":   serve("caching", queue, &adminv1.ResyncAccountResponse{Listed: true}, nil),
 		"idle":      serve("idle", inspect.NewQueue(), nil, nil),
 		"failing":   serve("failing", inspect.NewQueue(), nil, errors.New("caching is paused")),
-		"old":       servePeer(t, ca.PeerServerConfig("old"), oldServer{}),
+		"empty":     servePeer(t, ca.PeerServerConfig("empty"), emptyServer{}),
 		"down":      unreachable.Address(t),
 		"malformed": malformedAddress,
 		"unlisted":  "",
@@ -117,7 +113,7 @@ func TestClient_QueriesOtherBridges(t *testing.T) {
 }
 
 func testResync(t *testing.T, f fleet) {
-	client := f.clientOf("down", "malformed", "unlisted", "old", "idle", "failing", "caching")
+	client := f.clientOf("down", "malformed", "unlisted", "empty", "idle", "failing", "caching")
 	for selected, want := range map[string]struct {
 		isResynced bool
 		err        string
@@ -125,7 +121,6 @@ func testResync(t *testing.T, f fleet) {
 		"down malformed unlisted old idle caching": {true, "<nil>"},
 		"idle":            {false, "<nil>"},
 		"failing caching": {false, "caching is paused"},
-		"old":             {false, "too old"},
 		"down":            {false, "through bridge down"},
 		"malformed":       {false, "through bridge malformed"},
 		"unlisted":        {false, "no address"},
@@ -139,7 +134,7 @@ func testResync(t *testing.T, f fleet) {
 
 // A version without the writes of one bridge would keep an outdated read valid.
 func testUnknownWriteVersion(t *testing.T, f fleet) {
-	for _, name := range []string{"idle", "old", "down", "malformed"} {
+	for _, name := range []string{"idle", "down", "malformed"} {
 		if version, err := f.clientOf(name).WriteVersion(t.Context(), "a"); err == nil {
 			t.Errorf("bridge %s: got the version %q", name, version)
 		}
@@ -156,7 +151,7 @@ func testLastKnownSessions(t *testing.T, f fleet) {
 
 // The clients have no router, so the registration of a relay would panic.
 func testUnconfirmedRelay(t *testing.T, f fleet) {
-	for _, name := range []string{"old", "down", "malformed"} {
+	for _, name := range []string{"empty", "down", "malformed"} {
 		session := store.Agent{SessionID: "s", BridgeName: name, BridgeAddress: f.addresses[name]}
 		if f.clientOf(name).ForwardFrames(t.Context(), session) == nil {
 			t.Errorf("bridge %s: got no error", name)
@@ -166,7 +161,7 @@ func testUnconfirmedRelay(t *testing.T, f fleet) {
 
 func testInspection(t *testing.T, f fleet) {
 	inspection := &clouddriverv1.Inspection{TimeoutMs: uint32(waitTimeout.Milliseconds())}
-	for _, name := range append([]string{"idle", "old"}, unreachableBridges...) {
+	for _, name := range append([]string{"idle", "empty"}, unreachableBridges...) {
 		_, err := f.inspectionClientOf(name).RunInspection(t.Context(), inspection)
 		if !errors.Is(err, inspect.ErrNoPlugin) ||
 			strings.Contains(err.Error(), "unreachable") != slices.Contains(unreachableBridges, name) {
@@ -174,7 +169,7 @@ func testInspection(t *testing.T, f fleet) {
 		}
 	}
 
-	client := f.inspectionClientOf("down", "malformed", "unlisted", "old", "idle", "caching")
+	client := f.inspectionClientOf("down", "malformed", "unlisted", "empty", "idle", "caching")
 	runInBackground(t, func(ctx context.Context) error {
 		id := f.queue.Dequeue(ctx, nil).GetId()
 		client.CompleteInspection(ctx, &clouddriverv1.InspectionResult{Id: id, ExitCode: 7})
@@ -196,7 +191,7 @@ func testPolls(t *testing.T, f fleet) {
 }
 
 func testKinds(t *testing.T, f fleet) {
-	client := f.clientOf("down", "malformed", "unlisted", "old", "idle", "caching")
+	client := f.clientOf("down", "malformed", "unlisted", "empty", "idle", "caching")
 	var cached []string
 	for i := range 250 { // These take several requests.
 		cached = append(cached, fmt.Sprint("account-", i))

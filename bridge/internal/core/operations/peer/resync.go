@@ -41,9 +41,6 @@ func (c *Client) Resync(ctx context.Context, bridges []string, account,
 		case err == nil:
 		case status.Code(err) == codes.FailedPrecondition:
 			return nil, errors.New(message)
-		case status.Code(err) == codes.Unimplemented:
-			errs = append(errs, fmt.Errorf(
-				"bridge %s is too old to resync for another bridge; select that bridge with --bridge", b.Name))
 		default:
 			errs = append(errs, fmt.Errorf("cannot resync through bridge %s: %s; select that bridge with --bridge",
 				b.Name, message))

@@ -81,7 +81,7 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 	s.readerWG.Go(func() { cancel(receiveFrames(stream, relay)) })
 	for {
 		switch err := sendMessages(stream, relay); {
-		case errors.Is(err, operations.ErrNoSession) && first.GetOpen().GetTakesClosing():
+		case errors.Is(err, operations.ErrNoSession):
 			return toStatusError(closeRelay(stream, relay, ctx.Done()))
 		case err != nil:
 			return toStatusError(err)

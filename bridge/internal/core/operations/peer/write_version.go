@@ -55,9 +55,6 @@ func (c *Client) queryWriteCounts(ctx context.Context, p endpoint, account strin
 
 	var counts []string
 	for _, session := range response.GetSessions() {
-		if session.WriteCount == nil {
-			return nil, fmt.Errorf("bridge %s is too old to count writes", p.bridgeName)
-		}
 		counts = append(counts, fmt.Sprint(session.GetSession(), "=", session.GetWriteCount()))
 	}
 	return counts, nil

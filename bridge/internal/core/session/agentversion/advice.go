@@ -48,8 +48,7 @@ func (u UpgradeAdvisor) Advise(agent *linkv1.Agent) UpgradeAdvice {
 func UpgradeReason(agent *linkv1.Agent, bridgeVersion string) string {
 	switch capability := agent.GetCapability(); UpgradeCode(agent, bridgeVersion) {
 	case reasoncode.Unsupported:
-		return fmt.Sprintf("not supported: the agent has capability level %d, and this bridge requires at least %d",
-			capability, link.Oldest)
+		return Check(agent).Error()
 	case reasoncode.MissingFeatures:
 		return fmt.Sprintf("supported without newer features: the agent has capability level %d, and this bridge has %d",
 			capability, link.Current)
@@ -60,10 +59,15 @@ func UpgradeReason(agent *linkv1.Agent, bridgeVersion string) string {
 	return ""
 }
 
+// Check returns an error if bridges of this release reject an agent as too old.
+func Check(agent *linkv1.Agent) error {
+	return link.CheckAgent(agent.GetVersion(), link.Capability(agent.GetCapability()), link.Oldest)
+}
+
 // UpgradeCode returns the code of UpgradeReason.
 func UpgradeCode(agent *linkv1.Agent, bridgeVersion string) reasoncode.Code {
 	switch capability := link.Capability(agent.GetCapability()); {
-	case capability < link.Oldest:
+	case Check(agent) != nil:
 		return reasoncode.Unsupported
 	case capability < link.Current:
 		return reasoncode.MissingFeatures

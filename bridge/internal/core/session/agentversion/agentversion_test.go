@@ -17,7 +17,6 @@ func TestUpgradeCode_ReportsMostSevereReason(t *testing.T) {
 		want       reasoncode.Code
 	}{
 		{link.Oldest - 1, "v1.0.0", reasoncode.Unsupported},
-		{link.Oldest, "v1.0.0", reasoncode.MissingFeatures},
 		{link.Current, "v1.0.0", reasoncode.Outdated},
 		{link.Current, "v1.1.0", ""},
 		{link.Current + 1, "v1.2.0", ""},

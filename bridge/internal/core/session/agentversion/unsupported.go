@@ -49,7 +49,7 @@ func (o *UnsupportedAgents) ObserveHello(hello *linkv1.Hello, remote string, now
 	name = cmp.Or(name, agent.GetInstance())
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if link.Capability(hello.GetCapability()) >= link.Oldest {
+	if link.CheckAgent(agent.GetVersion(), link.Capability(hello.GetCapability()), link.Oldest) == nil {
 		delete(o.agents, name) // The agent was upgraded.
 		return
 	}

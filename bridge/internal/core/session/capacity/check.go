@@ -13,8 +13,6 @@ import (
 const CheckName = "bridges-capacity"
 
 const (
-	// maxOlderBridgeSessions is the number of agents that release 0.5.0 serves well with the provided memory limit.
-	maxOlderBridgeSessions = 1000
 	// maxAgentsWithoutLimit is the load, in agents with one account, above which a bridge should have a memory limit.
 	maxAgentsWithoutLimit = 1000
 	// nearLimitPercent is the use from which the only bridge with agents is reported.
@@ -33,12 +31,14 @@ func Check(bridges []Report) []problem.Finding {
 		}
 	}
 
+	if i := slices.IndexFunc(bridges, func(b Report) bool { return b.IsUnknown }); i >= 0 {
+		text := fmt.Sprintf("bridge %s has not reported its capacity", bridges[i].Bridge)
+		return finding(problem.Skipped, reasoncode.Skipped, text, "")
+	}
+
 	failed, shortfall := worstFailure(bridges)
 	if findings := checkMissingLimits(bridges); shortfall == 0 && len(findings) > 0 {
 		return findings
-	}
-	if i := slices.IndexFunc(bridges, func(b Report) bool { return b.IsUnknown }); i >= 0 {
-		return unknownFinding(bridges[i], shortfall)
 	}
 	if shortfall > 0 {
 		text := fmt.Sprintf("if bridge %s fails, the other bridges have no room for %d of its %d agents",
@@ -70,22 +70,13 @@ func exhaustedFinding(bridges []Report, rejecting Report, emptyBridge string) []
 	return finding(problem.Fault, reasoncode.CapacityExceeded, text, fix)
 }
 
-func unknownFinding(older Report, shortfall int) []problem.Finding {
-	text := fmt.Sprintf("bridge %s does not report its capacity", older.Bridge)
-	if shortfall == 0 {
-		return finding(problem.Skipped, reasoncode.Skipped, text, "")
-	}
-	return finding(problem.Warning, reasoncode.Outdated, text+", and the failure of one bridge may overload the others",
-		"upgrade all bridges")
-}
-
 // checkMissingLimits warns about a bridge without a memory limit that has a large load, or would get one if another
 // bridge failed. Such a bridge assumes no limit, because a guess could reject agents that its node has memory for.
 func checkMissingLimits(bridges []Report) []problem.Finding {
 	share := totalLoad(bridges).divide(max(len(bridges)-1, 1))
 	threshold := Load{Sessions: maxAgentsWithoutLimit, Accounts: maxAgentsWithoutLimit}
 	for _, b := range bridges {
-		hasNoLimit := !b.IsUnknown && b.Limits.MemoryBytes == 0
+		hasNoLimit := b.Limits.MemoryBytes == 0
 		load := Load{Sessions: max(b.Open.Sessions, share.Sessions), Accounts: max(b.Open.Accounts, share.Accounts)}
 		if !hasNoLimit || load.bytes() <= threshold.bytes() {
 			continue
@@ -122,7 +113,7 @@ func worstFailure(bridges []Report) (worst Report, shortfall int) {
 		remaining := failed.Open.Sessions
 		for _, b := range bridges {
 			if b.Bridge != failed.Bridge {
-				remaining -= min(remaining, safeRoom(b, failed.Open.average()))
+				remaining -= min(remaining, b.Limits.room(b.Open, failed.Open.average()))
 			}
 		}
 		if remaining > shortfall {
@@ -131,14 +122,6 @@ func worstFailure(bridges []Report) (worst Report, shortfall int) {
 		}
 	}
 	return worst, shortfall
-}
-
-// safeRoom returns how many more agents of one size a bridge can serve well.
-func safeRoom(b Report, agent Load) int {
-	if b.IsUnknown {
-		return max(maxOlderBridgeSessions-b.Open.Sessions, 0)
-	}
-	return b.Limits.room(b.Open, agent)
 }
 
 // recommend returns the limits, and the number of bridges, with which a load survives the failure of one bridge.

@@ -17,7 +17,7 @@ func TestCheck_ReportsMissingRoom(t *testing.T) {
 	rejecting.Rejected = Load{Sessions: 1, Accounts: 1}
 	capped := newReport("b", 10)
 	capped.Limits.MaxSessions = 15
-	older := func(agents int) Report { return Report{Bridge: "old", IsUnknown: true, Open: Load{agents, agents}} }
+	unknown := Report{Bridge: "b", IsUnknown: true, Open: Load{10, 10}}
 	unlimited := func(name string, agents int) Report { return Report{Bridge: name, Open: Load{agents, agents}} }
 
 	for name, c := range map[string]struct {
@@ -38,8 +38,7 @@ func TestCheck_ReportsMissingRoom(t *testing.T) {
 		"idle sidecar": {[]Report{rejecting, newReport("b", 0)}, problem.Fault, "every bridge is full"},
 		"new bridge":   {[]Report{rejecting, newReport("b", 0)}, problem.Fault, "add bridge b to"},
 		"new room":     {[]Report{rejecting, newReport("b", 1)}, problem.Warning, "no room for 1 of"},
-		"small, older": {[]Report{newReport("a", 10), older(10)}, problem.Skipped, "does not report"},
-		"large, older": {[]Report{newReport("a", 900), older(900)}, problem.Warning, "upgrade"},
+		"no report":    {[]Report{newReport("a", 10), unknown}, problem.Skipped, "has not reported"},
 	} {
 		var got problem.Finding
 		if findings := Check(c.bridges); len(findings) > 0 {

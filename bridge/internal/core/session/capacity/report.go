@@ -9,9 +9,9 @@ import (
 type Report struct {
 	// Bridge is the name of the bridge.
 	Bridge string `json:"-"`
-	// IsUnknown is true for an older bridge. Such a bridge publishes nothing, and accepts agents regardless of memory.
+	// IsUnknown is true until the bridge has published a report.
 	IsUnknown bool `json:"-"`
-	// Version reveals a stale report, because an older bridge of the same name does not overwrite the report.
+	// Version reveals the report of an earlier process with the same name.
 	Version  string `json:"version"`
 	Limits   Limits `json:"limits"`
 	Open     Load   `json:"open"`

@@ -14,8 +14,7 @@
 //   - A refresh reads only the sessions and fences that the change log names (store.ApplyChanges).
 //   - The directory depends only on the database, and runs no callbacks under its lock.
 //
-// No other package tracks which agents are connected. The directory writes both fairlead_agent and fairlead_session,
-// because 0.1.0 bridges read both.
+// No other package tracks which agents are connected.
 //
 // # The cost of a reconnect
 //
@@ -37,6 +36,5 @@
 //
 // An ended session is logged as "ended:ID", so no bridge queries it. It sets the account's last-seen time without a new
 // revision, so no bridge reloads the declaration or the facts. Only a session under 30 seconds old logs its accounts,
-// because every bridge has seen an older session, and notes the end itself. While an older bridge runs, the revision
-// does change. That bridge would otherwise miss the time, and could remove the account too early.
+// because every bridge has seen an older session, and notes the end itself.
 package directory

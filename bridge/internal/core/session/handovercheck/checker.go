@@ -26,10 +26,7 @@ import (
 // responseTimeout is the part of a check's timeout that is reserved for sending the result.
 const responseTimeout = 2 * time.Second
 
-var (
-	errSessionEnded = errors.New("the agent disconnected; retry after it has reconnected")
-	errAgentTooOld  = errors.New("the agent is too old for this check; upgrade it to a version later than 0.5.0")
-)
+var errSessionEnded = errors.New("the agent disconnected; retry after it has reconnected")
 
 // Session is a session of this bridge.
 type Session interface {
@@ -95,13 +92,10 @@ func (c *Checker) checkLocally(ctx context.Context, sessionID string,
 	return result, validateResult(check, result)
 }
 
-// authorize returns an error if the session's agent must not receive the check, or cannot run it.
+// authorize returns an error if the session's agent must not receive the check.
 func (c *Checker) authorize(ctx context.Context, sess Session, check *linkv1.HandoverCheck) error {
 	if reason := sess.Identity().DenialReason(check.GetAccount()); reason != "" {
 		return errors.New(reason)
-	}
-	if link.Capability(sess.AgentInfo().GetCapability()) < link.HandoverChecks {
-		return errAgentTooOld
 	}
 
 	assign := check.GetAssign()

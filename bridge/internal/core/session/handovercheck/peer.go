@@ -69,8 +69,6 @@ func (c *Checker) checkOnPeer(ctx context.Context, agent store.Agent,
 		return response.GetResult(), nil
 	case codes.FailedPrecondition:
 		return nil, errors.New(status.Convert(err).Message())
-	case codes.Unimplemented:
-		return nil, fmt.Errorf("bridge %s is too old for this check; upgrade it to a version later than 0.5.0", bridge.Name)
 	default:
 		return nil, fmt.Errorf("bridge %s did not respond: %s", bridge.Name, status.Convert(err).Message())
 	}

@@ -22,8 +22,8 @@ type Deployer struct {
 	Roles                   []string                        `json:"roles,omitempty"`
 	Accounts                []string                        `json:"accounts,omitempty"`
 	IsAccountsHeaderRemoved bool                            `json:"accountsHeaderRemoved,omitempty"`
-	// GroupRoles are the roles that could write to every member. They are set if the deploy came from the admin API or
-	// an older plugin, which report no roles.
+	// GroupRoles are the roles that could write to every member. They are set if the deploy came from the admin API,
+	// which reports no roles.
 	GroupRoles []string `json:"groupRoles,omitempty"`
 }
 

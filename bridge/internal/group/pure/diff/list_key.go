@@ -10,7 +10,7 @@ import (
 // This file identifies the items of lists. A key is a comma-separated list of field names, such as "port,protocol".
 
 // listKey returns the key that identifies each item in all versions of a list, or "" if there is none. It prefers the
-// key in the managed fields, which comes from the kind's schema. Atomic lists and the reads of old agents have none.
+// key in the managed fields, which comes from the kind's schema. Atomic lists have none.
 func (m managedFields) listKey(p path, versions ...[]any) string {
 	for _, key := range append([]string{m.declaredKey(p)}, conventionalKeys(p.fieldFromEnd(0))...) {
 		isAmbiguous := func(list []any) bool { return len(indexByKey(list, key)) < len(list) }

@@ -209,14 +209,9 @@ type GetStatusResponse struct {
 	AgentsImagePullSecret string `protobuf:"bytes,16,opt,name=agents_image_pull_secret,json=agentsImagePullSecret,proto3" json:"agents_image_pull_secret,omitempty"`
 	// The tag of the bridge's images. The tag of a development build has its commit.
 	Release string `protobuf:"bytes,17,opt,name=release,proto3" json:"release,omitempty"`
-	// The bridge's cache.mode: "sql" or "polling". Empty for bridges of 0.2.0 and earlier, which always use "sql".
+	// The bridge's cache.mode: "sql" or "polling".
 	CacheMode string `protobuf:"bytes,18,opt,name=cache_mode,json=cacheMode,proto3" json:"cache_mode,omitempty"`
-	// The entries of problems that are about Clouddriver's polls in polling mode.
-	PollProblems []string `protobuf:"bytes,19,rep,name=poll_problems,json=pollProblems,proto3" json:"poll_problems,omitempty"`
-	// The reason code of each entry of problems, in the same order.
-	ProblemCodes []string `protobuf:"bytes,20,rep,name=problem_codes,json=problemCodes,proto3" json:"problem_codes,omitempty"`
-	// The entries of problems, in the same order, with their checks, levels and fixes. Empty for bridges of 0.4.0 and
-	// earlier.
+	// The entries of problems, in the same order, with their checks, levels, reason codes and fixes.
 	Findings []*Finding `protobuf:"bytes,21,rep,name=findings,proto3" json:"findings,omitempty"`
 	// Whether Clouddriver uses Fiat. Unset if no plugin has reported that to this bridge.
 	FiatEnabled *bool `protobuf:"varint,22,opt,name=fiat_enabled,json=fiatEnabled,proto3,oneof" json:"fiat_enabled,omitempty"`
@@ -380,20 +375,6 @@ func (x *GetStatusResponse) GetCacheMode() string {
 		return x.CacheMode
 	}
 	return ""
-}
-
-func (x *GetStatusResponse) GetPollProblems() []string {
-	if x != nil {
-		return x.PollProblems
-	}
-	return nil
-}
-
-func (x *GetStatusResponse) GetProblemCodes() []string {
-	if x != nil {
-		return x.ProblemCodes
-	}
-	return nil
 }
 
 func (x *GetStatusResponse) GetFindings() []*Finding {
@@ -1097,6 +1078,8 @@ type Account struct {
 	//   paused     an agent serves the account, but cache updates are paused
 	//   released   the account was returned to Clouddriver's own polling
 	//   refused    an agent declares the account, but was rejected
+	//   waiting    the built-in provider serves the account, and an agent waits for the move
+	//   returning  the account is moving back to the built-in provider
 	// A dynamic account that no agent has declared has its own state in lowercase, such as "inactive" or "failed".
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Agent         string                 `protobuf:"bytes,3,opt,name=agent,proto3" json:"agent,omitempty"`
@@ -1118,6 +1101,8 @@ type Account struct {
 	// is not frozen.
 	Freeze *Freeze `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
 	// "reconnecting" if the last session ended seconds ago and no problem is known, or else the first that applies:
+	//   returning     the account is moving back to the built-in provider
+	//   waiting       the built-in provider serves the account, and an agent waits for the move
 	//   disconnected  no agent serves the account, and operations fail
 	//   degraded      the account has another problem, such as rejected credentials
 	//   paused        the account was paused, released or deactivated
@@ -1134,17 +1119,12 @@ type Account struct {
 	// The bridge runs in polling mode (GetStatusResponse.cache_mode), so kinds_live and kinds_pending are always empty.
 	Polling bool `protobuf:"varint,19,opt,name=polling,proto3" json:"polling,omitempty"`
 	// The reason code of the problem, such as "Unauthorized". Programs should use reason codes, because messages can
-	// change. Later versions can add codes, and bridges of 0.3.0 and earlier send none.
+	// change. Later versions can add codes.
 	ProblemCode string `protobuf:"bytes,20,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
 	// The fields that the agent sends to the cache: "reduced" or "full". Empty if no agent has reported the cluster.
 	CacheFields string `protobuf:"bytes,21,opt,name=cache_fields,json=cacheFields,proto3" json:"cache_fields,omitempty"`
 	// Cache updates are paused. Unlike the state, this is also set while no agent is connected.
-	Paused bool `protobuf:"varint,22,opt,name=paused,proto3" json:"paused,omitempty"`
-	// The same as state, except for two more values, which state and health do not have:
-	//   waiting    the built-in provider serves the account, and an agent waits for the handover
-	//   returning  the account is returning to the built-in provider
-	// Neither is a problem, although health is "degraded" or "paused". Empty for bridges of 0.6.0 and earlier.
-	DetailedState string `protobuf:"bytes,23,opt,name=detailed_state,json=detailedState,proto3" json:"detailed_state,omitempty"`
+	Paused        bool `protobuf:"varint,22,opt,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1331,13 +1311,6 @@ func (x *Account) GetPaused() bool {
 		return x.Paused
 	}
 	return false
-}
-
-func (x *Account) GetDetailedState() string {
-	if x != nil {
-		return x.DetailedState
-	}
-	return ""
 }
 
 // ListFailure identifies resources whose cached rows may be out of date.
@@ -1698,9 +1671,9 @@ type DiagnoseResponse struct {
 	// The address that agents connect to, and the CA pin for that address. Empty if unknown.
 	AgentsAddress string `protobuf:"bytes,3,opt,name=agents_address,json=agentsAddress,proto3" json:"agents_address,omitempty"`
 	CaPin         string `protobuf:"bytes,4,opt,name=ca_pin,json=caPin,proto3" json:"ca_pin,omitempty"`
-	// The bridge's cache.mode: "sql" or "polling". Empty for bridges of 0.2.0 and earlier, which always use "sql".
+	// The bridge's cache.mode: "sql" or "polling".
 	CacheMode string `protobuf:"bytes,5,opt,name=cache_mode,json=cacheMode,proto3" json:"cache_mode,omitempty"`
-	// The bridge's database. Unset for bridges of 0.2.0 and earlier.
+	// The bridge's database.
 	Database      *DatabaseLocation `protobuf:"bytes,6,opt,name=database,proto3" json:"database,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2286,11 +2259,11 @@ func (x *RemoveAccountRequest) GetName() string {
 type RemoveAccountResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	RowsDeleted uint64                 `protobuf:"varint,1,opt,name=rows_deleted,json=rowsDeleted,proto3" json:"rows_deleted,omitempty"`
-	// "confirmed" if Clouddriver uses a built-in account now, "unconfirmed" if its plugin is too old to confirm that, or
-	// "none" if no built-in account is known to take the name. Empty from older bridges.
+	// "confirmed" if Clouddriver uses a built-in account now, "unconfirmed" if no plugin confirms that, or "none" if no
+	// built-in account is known to take the name.
 	BuiltInReturn string `protobuf:"bytes,2,opt,name=built_in_return,json=builtInReturn,proto3" json:"built_in_return,omitempty"`
 	// Clouddriver's first poll of the built-in account: "succeeded", "failed", "disabled" if no running Clouddriver
-	// caches the account, or "unknown". Empty if no built-in account takes the name, and from older bridges.
+	// caches the account, or "unknown". Empty if no built-in account takes the name.
 	FirstPoll     string `protobuf:"bytes,3,opt,name=first_poll,json=firstPoll,proto3" json:"first_poll,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3088,7 +3061,7 @@ type ResyncAccountResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The compared groups, sorted.
 	Groups []*ResyncedGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
-	// The agent listed the resources from the API server first. Older agents compare only their own records.
+	// The agent listed the resources from the API server first.
 	Listed bool `protobuf:"varint,2,opt,name=listed,proto3" json:"listed,omitempty"`
 	// The resources that the agent could not list. Their rows are unchanged.
 	ListFailures  []*ListFailure `protobuf:"bytes,3,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
@@ -3712,7 +3685,7 @@ type ExecuteRequest struct {
 	Stdin     []byte                 `protobuf:"bytes,3,opt,name=stdin,proto3" json:"stdin,omitempty"`
 	TimeoutMs uint64                 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// For "get", return tables instead of resources (see fairlead.link.v1.List.table). For a group, the output of each
-	// member follows a line {"member":"NAME"}. Bridges of 0.4.0 and earlier ignore this field and the next.
+	// member follows a line {"member":"NAME"}.
 	Table bool `protobuf:"varint,5,opt,name=table,proto3" json:"table,omitempty"`
 	// If the command starts a rollout, send its ID.
 	SendRolloutId bool `protobuf:"varint,6,opt,name=send_rollout_id,json=sendRolloutId,proto3" json:"send_rollout_id,omitempty"`
@@ -4369,7 +4342,6 @@ type ReplaceAuthorityResponse struct {
 	// The pins of previous CAs that are still trusted.
 	FormerPins []string `protobuf:"bytes,4,rep,name=former_pins,json=formerPins,proto3" json:"former_pins,omitempty"`
 	// The progress of the rotation if the request has no step, or the state of the clients just before a forced step.
-	// Older bridges, which do not check their clients, never set it.
 	Progress *RotationProgress `protobuf:"bytes,5,opt,name=progress,proto3" json:"progress,omitempty"`
 	// The pin of the CA that "rollback" would activate. Empty if a rollback is not possible.
 	RollbackPin   string `protobuf:"bytes,6,opt,name=rollback_pin,json=rollbackPin,proto3" json:"rollback_pin,omitempty"`
@@ -4535,7 +4507,7 @@ type ListOperationsRequest struct {
 	// List only operations that this Spinnaker application requested, and operations on resources named APPLICATION or
 	// APPLICATION-*, following Spinnaker's naming convention.
 	Application string `protobuf:"bytes,11,opt,name=application,proto3" json:"application,omitempty"`
-	// List only operations that reached their account through this group. Bridges of 0.2.0 and earlier ignore this field.
+	// List only operations that reached their account through this group.
 	Group         string `protobuf:"bytes,12,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4734,13 +4706,11 @@ type Operation struct {
 	// (fairlead.link.v1.Operation without caller) with sorted keys and no whitespace. Empty for Secrets, because the hash
 	// could confirm a guess of their content.
 	Sha256 string `protobuf:"bytes,18,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// The name of the agent that received the operation, as in Agent.agent. Empty if no agent received it, or if an
-	// earlier bridge version recorded it.
+	// The name of the agent that received the operation, as in Agent.agent.
 	AgentName string `protobuf:"bytes,19,opt,name=agent_name,json=agentName,proto3" json:"agent_name,omitempty"`
 	// The Spinnaker application that requested the operation. Empty if it is unknown.
 	Application string `protobuf:"bytes,20,opt,name=application,proto3" json:"application,omitempty"`
-	// The group through which the operation reached the account. Empty if the caller addressed the account directly, or
-	// if an earlier bridge version recorded the operation.
+	// The group through which the operation reached the account. Empty if the caller addressed the account directly.
 	Group         string `protobuf:"bytes,21,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10156,7 +10126,7 @@ type ListReceiptsResponse struct {
 	Receipts []string `protobuf:"bytes,1,rep,name=receipts,proto3" json:"receipts,omitempty"`
 	// The cursor for the next page. Empty on the last page.
 	Next string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	// The request had a filter, and the bridge applied it. Bridges of 0.2.0 and earlier ignore the filters.
+	// The request had a filter, and the bridge applied it.
 	Filtered      bool `protobuf:"varint,3,opt,name=filtered,proto3" json:"filtered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10515,7 +10485,7 @@ type BehindMembers struct {
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	// Empty if the group could not be checked.
 	Accounts []string `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// The members may also be current, for example because an older bridge ran the last deploy.
+	// The members may also be current, for example after a database restore.
 	Unknown bool `protobuf:"varint,3,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	// What the members missed, and why they are still behind.
 	Reason     string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -12660,7 +12630,7 @@ type Group struct {
 	// The reason codes of problem and wave_problem.
 	ProblemCode     string `protobuf:"bytes,15,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
 	WaveProblemCode string `protobuf:"bytes,16,opt,name=wave_problem_code,json=waveProblemCode,proto3" json:"wave_problem_code,omitempty"`
-	// The members that are not known to have the desired state. Bridges of 0.3.0 and earlier do not report them.
+	// The members that are not known to have the desired state.
 	Behind        []*BehindMembers `protobuf:"bytes,17,rep,name=behind,proto3" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13927,7 +13897,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"reasonCode\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\"\x12\n" +
-	"\x10GetStatusRequest\"\xb2\a\n" +
+	"\x10GetStatusRequest\"\x92\a\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x124\n" +
@@ -13952,13 +13922,11 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x18agents_image_pull_secret\x18\x10 \x01(\tR\x15agentsImagePullSecret\x12\x18\n" +
 	"\arelease\x18\x11 \x01(\tR\arelease\x12\x1d\n" +
 	"\n" +
-	"cache_mode\x18\x12 \x01(\tR\tcacheMode\x12#\n" +
-	"\rpoll_problems\x18\x13 \x03(\tR\fpollProblems\x12#\n" +
-	"\rproblem_codes\x18\x14 \x03(\tR\fproblemCodes\x126\n" +
+	"cache_mode\x18\x12 \x01(\tR\tcacheMode\x126\n" +
 	"\bfindings\x18\x15 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bfindings\x12&\n" +
 	"\ffiat_enabled\x18\x16 \x01(\bH\x00R\vfiatEnabled\x88\x01\x01\x12D\n" +
 	"\rmove_progress\x18\x17 \x01(\v2\x1f.fairlead.admin.v1.MoveProgressR\fmoveProgressB\x0f\n" +
-	"\r_fiat_enabled\"|\n" +
+	"\r_fiat_enabledJ\x04\b\x13\x10\x14J\x04\b\x14\x10\x15R\rpoll_problemsR\rproblem_codes\"|\n" +
 	"\fMoveProgress\x12\x14\n" +
 	"\x05moved\x18\x01 \x01(\rR\x05moved\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12@\n" +
@@ -14015,7 +13983,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bfindings\x18\x01 \x01(\bR\bfindings\x12\x19\n" +
 	"\bkinds_of\x18\x02 \x03(\tR\akindsOf\"N\n" +
 	"\x14ListAccountsResponse\x126\n" +
-	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xb0\a\n" +
+	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\x9f\a\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -14042,11 +14010,10 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\apolling\x18\x13 \x01(\bR\apolling\x12!\n" +
 	"\fproblem_code\x18\x14 \x01(\tR\vproblemCode\x12!\n" +
 	"\fcache_fields\x18\x15 \x01(\tR\vcacheFields\x12\x16\n" +
-	"\x06paused\x18\x16 \x01(\bR\x06paused\x12%\n" +
-	"\x0edetailed_state\x18\x17 \x01(\tR\rdetailedState\x1a9\n" +
+	"\x06paused\x18\x16 \x01(\bR\x06paused\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x17\x10\x18R\x0edetailed_state\"\xaa\x01\n" +
 	"\vListFailure\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +

@@ -382,13 +382,13 @@ type ExecuteRequest struct {
 	// One of Clouddriver's caching agents runs the command. Ignored unless the command lists resources. A poll omits the
 	// kinds that the cluster does not serve, does not wait for a disconnected agent, and has no history entry.
 	Poll bool `protobuf:"varint,11,opt,name=poll,proto3" json:"poll,omitempty"`
-	// What the user may do. Ignored unless the account is a group. Unset for plugins of release 0.3.0 or earlier.
+	// What the user may do. Ignored unless the account is a group.
 	Access *UserAccess `protobuf:"bytes,12,opt,name=access,proto3" json:"access,omitempty"`
 	// Gate has marked the request as Deck's, so the result is only displayed. Such a read does not wait for a
 	// disconnected agent, and can return incomplete data with Health.notices. A missing execution ID is no substitute:
 	// Clouddriver runs some of Orca's reads on threads without that ID.
 	FromDeck bool `protobuf:"varint,13,opt,name=from_deck,json=fromDeck,proto3" json:"from_deck,omitempty"`
-	// Set for the first command of a task that deploys to a single account. Unset for plugins of 0.5.0 and earlier.
+	// Set for the first command of a task that deploys to a single account.
 	DeployHint    *DeployHint `protobuf:"bytes,14,opt,name=deploy_hint,json=deployHint,proto3" json:"deploy_hint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2112,8 +2112,7 @@ type ReportStageRequest struct {
 	// The ID of the last Clouddriver task that the stage started.
 	ClouddriverTask string `protobuf:"bytes,8,opt,name=clouddriver_task,json=clouddriverTask,proto3" json:"clouddriver_task,omitempty"`
 	// The time since the plugin sent its request to Orca.
-	AgeMs uint32 `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
-	// Unset from a 0.5.0 plugin, which omits submit_task_status instead if a timeout is near.
+	AgeMs         uint32         `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	Timeline      *StageTimeline `protobuf:"bytes,10,opt,name=timeline,proto3" json:"timeline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2889,8 +2888,7 @@ type Capture struct {
 	Configured []string `protobuf:"bytes,2,rep,name=configured,proto3" json:"configured,omitempty"`
 	// Patterns that are excluded from both stored and configured.
 	Except []string `protobuf:"bytes,3,rep,name=except,proto3" json:"except,omitempty"`
-	// Accounts that Clouddriver must not serve itself, even if they are not in the account list. Older plugins apply this
-	// only to stored accounts.
+	// Accounts that Clouddriver must not serve itself, even if they are not in the account list.
 	Names []string `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"`
 	// Stored accounts whose definitions reference their credentials (kubeconfigFile, serviceAccount, encrypted:,
 	// secret://). Each report must include their resolved credentials.
@@ -3331,10 +3329,9 @@ type ReportBuiltInAccountsRequest struct {
 	Accounts []*BuiltInAccount `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	// The tentative accounts that Clouddriver has loaded, because no built-in account has their names.
 	Loaded []string `protobuf:"bytes,3,rep,name=loaded,proto3" json:"loaded,omitempty"`
-	// The replica's name in messages, such as its pod's name. Empty for plugins of 0.5.0 and earlier, which report no
-	// owners or properties and do not renew their reports.
+	// The replica's name in messages, such as its pod's name.
 	Host string `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
-	// Whether the plugin sets BuiltInAccount.polls on request. Plugins of 0.6.0 and earlier do not.
+	// Whether the plugin sets BuiltInAccount.polls on request.
 	ReportsPolls  bool `protobuf:"varint,5,opt,name=reports_polls,json=reportsPolls,proto3" json:"reports_polls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3415,9 +3412,9 @@ type BuiltInAccount struct {
 	Access *structpb.Struct `protobuf:"bytes,3,opt,name=access,proto3" json:"access,omitempty"`
 	// Who serves the name in the replica's repository of Kubernetes credentials.
 	Owner BuiltInAccount_Owner `protobuf:"varint,4,opt,name=owner,proto3,enum=fairlead.clouddriver.v1.BuiltInAccount_Owner" json:"owner,omitempty"`
-	// A Kubernetes account's ManagedAccount in JSON, in which the credentials are null. Unset if it is unknown.
-	// It also has defaultNamespace if Clouddriver itself gives a namespace to operations without one, as 2026.4 does.
-	// Plugins later than 0.6.0 add cache, which has Clouddriver's global settings kubernetes.cache.
+	// A Kubernetes account's ManagedAccount in JSON, in which the credentials are null. Unset if it is unknown. It also
+	// has defaultNamespace if Clouddriver itself gives a namespace to operations without one, as 2026.4 does. The plugin
+	// adds cache, which has Clouddriver's global settings kubernetes.cache.
 	Properties *structpb.Struct `protobuf:"bytes,5,opt,name=properties,proto3" json:"properties,omitempty"`
 	// Set only for the names that the bridge's last response lists as returning.
 	Polls         *Polls `protobuf:"bytes,6,opt,name=polls,proto3" json:"polls,omitempty"`
@@ -4349,18 +4346,16 @@ func (x *AccountNamespaces) GetNamespaces() []string {
 }
 
 type GetStatusRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unset for older plugins.
-	SelfCheck *SelfCheck `protobuf:"bytes,1,opt,name=self_check,json=selfCheck,proto3" json:"self_check,omitempty"`
-	// The result of the last lookup that did not fail. Unset for older plugins.
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	SelfCheck *SelfCheck             `protobuf:"bytes,1,opt,name=self_check,json=selfCheck,proto3" json:"self_check,omitempty"`
+	// The result of the last lookup that did not fail.
 	CacheProbeResult *CacheProbeResult `protobuf:"bytes,2,opt,name=cache_probe_result,json=cacheProbeResult,proto3" json:"cache_probe_result,omitempty"`
-	// Unset for plugins of 0.5.0 and earlier.
-	CacheReads *CacheReads `protobuf:"bytes,3,opt,name=cache_reads,json=cacheReads,proto3" json:"cache_reads,omitempty"`
-	// The name of the Clouddriver replica, which survives a restart of its container. Empty for the same plugins.
+	CacheReads       *CacheReads       `protobuf:"bytes,3,opt,name=cache_reads,json=cacheReads,proto3" json:"cache_reads,omitempty"`
+	// The name of the Clouddriver replica, which survives a restart of its container.
 	Clouddriver string `protobuf:"bytes,4,opt,name=clouddriver,proto3" json:"clouddriver,omitempty"`
-	// Reads of Clouddriver's task repository, each with a write that changes nothing. Unset for the same plugins.
+	// Reads of Clouddriver's task repository, each with a write that changes nothing.
 	TaskRepository *ProbeReport `protobuf:"bytes,5,opt,name=task_repository,json=taskRepository,proto3" json:"task_repository,omitempty"`
-	// Requests to Clouddriver's own port. Unset for the same plugins.
+	// Requests to Clouddriver's own port.
 	WebServer     *ProbeReport `protobuf:"bytes,6,opt,name=web_server,json=webServer,proto3" json:"web_server,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4510,7 +4505,7 @@ type CacheProbe struct {
 	// Clouddriver's cache type, such as "pod".
 	Type  string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
 	RowId string `protobuf:"bytes,3,opt,name=row_id,json=rowId,proto3" json:"row_id,omitempty"`
-	// The plugin reads all rows of the type instead, and reports them in CacheReads.markers. Older plugins ignore this.
+	// The plugin reads all rows of the type instead, and reports them in CacheReads.markers.
 	ReadMarkers bool `protobuf:"varint,4,opt,name=read_markers,json=readMarkers,proto3" json:"read_markers,omitempty"`
 	// With read_markers, the lookup fails unless the tables of these cache types are readable.
 	TableTypes    []string `protobuf:"bytes,5,rep,name=table_types,json=tableTypes,proto3" json:"table_types,omitempty"`
@@ -4752,7 +4747,7 @@ type SelfCheck struct {
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// The plugin's features and checks that do not work in this Clouddriver.
 	Warnings []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// Where this Clouddriver keeps its cache: "sql", "redis" or "memory". Empty for older plugins, which require "sql".
+	// Where this Clouddriver keeps its cache: "sql", "redis" or "memory".
 	Cache string `protobuf:"bytes,4,opt,name=cache,proto3" json:"cache,omitempty"`
 	// Whether this Clouddriver uses Fiat. Unset for plugins that send no UserAccess.
 	FiatEnabled *bool `protobuf:"varint,5,opt,name=fiat_enabled,json=fiatEnabled,proto3,oneof" json:"fiat_enabled,omitempty"`
@@ -4764,7 +4759,7 @@ type SelfCheck struct {
 	ReadPath ReadPath `protobuf:"varint,8,opt,name=read_path,json=readPath,proto3,enum=fairlead.clouddriver.v1.ReadPath" json:"read_path,omitempty"`
 	// Why fast reads are unsupported, unavailable or failing.
 	ReadPathError string `protobuf:"bytes,9,opt,name=read_path_error,json=readPathError,proto3" json:"read_path_error,omitempty"`
-	// The ID of the Clouddriver process, at most 64 bytes. Empty for older plugins, which set none of the next fields.
+	// The ID of the Clouddriver process, at most 64 bytes.
 	Process string `protobuf:"bytes,10,opt,name=process,proto3" json:"process,omitempty"`
 	// The plugin's invalid and unknown settings, each with the valid values.
 	SettingErrors []string `protobuf:"bytes,11,rep,name=setting_errors,json=settingErrors,proto3" json:"setting_errors,omitempty"`

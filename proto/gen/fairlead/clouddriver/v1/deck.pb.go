@@ -279,7 +279,7 @@ type AccountsView struct {
 	Groups []*AccountsView_GroupSummary `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Only the accounts and groups that are stale or frozen.
 	Notices []*AccountsView_Notice `protobuf:"bytes,2,rep,name=notices,proto3" json:"notices,omitempty"`
-	// The members that are behind a release of the request's application. Bridges of 0.4.0 and earlier report none.
+	// The members that are behind a release of the request's application.
 	Behind []*AccountsView_Behind `protobuf:"bytes,3,rep,name=behind,proto3" json:"behind,omitempty"`
 	// The bridge could not check which members are behind.
 	BehindUnknown bool `protobuf:"varint,4,opt,name=behind_unknown,json=behindUnknown,proto3" json:"behind_unknown,omitempty"`

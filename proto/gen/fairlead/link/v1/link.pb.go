@@ -1132,7 +1132,7 @@ type Hello struct {
 	// This agent's capability, and the minimum capability that it requires of the bridge (link.Capability).
 	Capability        uint32 `protobuf:"varint,1,opt,name=capability,proto3" json:"capability,omitempty"`
 	MinimumCapability uint32 `protobuf:"varint,2,opt,name=minimum_capability,json=minimumCapability,proto3" json:"minimum_capability,omitempty"`
-	// The oldest body format that this agent can render (cats.Format). A 0.1.0 bridge accepts only its own format.
+	// The oldest body format that this agent can render (cats.Format).
 	CatsFormat uint32 `protobuf:"varint,3,opt,name=cats_format,json=catsFormat,proto3" json:"cats_format,omitempty"`
 	Agent      *Agent `protobuf:"bytes,4,opt,name=agent,proto3" json:"agent,omitempty"`
 	// All accounts that the agent serves. Replaces the declarations of earlier sessions.
@@ -1508,7 +1508,7 @@ type Account struct {
 	Labels map[string]string `protobuf:"bytes,21,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The zone of the declaring agent. Set by the bridge.
 	Zone string `protobuf:"bytes,22,opt,name=zone,proto3" json:"zone,omitempty"`
-	// The namespace of operations that specify none. Agents of 0.5.0 and earlier do not report it.
+	// The namespace of operations that specify none.
 	DefaultNamespace string `protobuf:"bytes,23,opt,name=default_namespace,json=defaultNamespace,proto3" json:"default_namespace,omitempty"`
 	// The API server has not responded to the request for its UID yet, so cluster may be incomplete or outdated. Such a
 	// declaration does not change an existing binding. An agent that sets this honors AccountSettings.bound_cluster.
@@ -1518,7 +1518,7 @@ type Account struct {
 	// The cluster that the account left without approval, until an operator confirms the move. Set by the bridge.
 	MovedFrom []string `protobuf:"bytes,26,rep,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
 	// The settings that the agent configuration does not set, by their names in that configuration. They take their
-	// values from inherited. Empty for a dynamic account, and for agents of 0.6.0 and earlier.
+	// values from inherited. Empty for a dynamic account.
 	UnsetSettings []string `protobuf:"bytes,27,rep,name=unset_settings,json=unsetSettings,proto3" json:"unset_settings,omitempty"`
 	// The settings that the built-in account had when it moved to the agent. The fields above already include them.
 	// The agent repeats the last AccountVerdict.inherited here, for a bridge that has not stored it.
@@ -2067,18 +2067,17 @@ type Facts struct {
 	ServerVersion string `protobuf:"bytes,4,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
 	// A human-readable reason why the account does not currently work. Empty if it is healthy.
 	Problem string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
-	// The resources that the agent should cache but cannot list or watch, sorted. The problem field summarizes them for
-	// older bridges if they make the account degraded.
+	// The resources that the agent should cache but cannot list or watch, sorted. The problem field summarizes them if
+	// they make the account degraded.
 	ListFailures []*ListFailure `protobuf:"bytes,6,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
-	// The reason code of the first problem, such as "Unauthorized". Agents of 0.3.0 and earlier send no reason codes.
+	// The reason code of the first problem, such as "Unauthorized".
 	ProblemCode string `protobuf:"bytes,7,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
-	// The agent's kubernetes.cacheFields: "reduced" or "full". If it is empty, the agent sends whole manifests, because
-	// the setting is unset or the agent is of 0.4.0 or earlier.
+	// The agent's kubernetes.cacheFields: "reduced" or "full". An agent of 0.7.0 leaves it empty if the setting is unset,
+	// and then sends whole manifests.
 	CacheFields string `protobuf:"bytes,8,opt,name=cache_fields,json=cacheFields,proto3" json:"cache_fields,omitempty"`
 	// Why the cache lacks resources that the agent has read. Only the replica that caches the account sets it.
 	CacheProblems []*CacheProblem `protobuf:"bytes,9,rep,name=cache_problems,json=cacheProblems,proto3" json:"cache_problems,omitempty"`
-	// Agents of 0.5.0 and earlier do not check their access.
-	Access *AccessReport `protobuf:"bytes,10,opt,name=access,proto3" json:"access,omitempty"`
+	Access        *AccessReport   `protobuf:"bytes,10,opt,name=access,proto3" json:"access,omitempty"`
 	// Set by the bridge.
 	ShortSessions *ShortSessions `protobuf:"bytes,11,opt,name=short_sessions,json=shortSessions,proto3" json:"short_sessions,omitempty"`
 	// Set by the bridge.
@@ -3195,8 +3194,7 @@ type Welcome struct {
 	CheckIntervalMs uint32 `protobuf:"varint,11,opt,name=check_interval_ms,json=checkIntervalMs,proto3" json:"check_interval_ms,omitempty"`
 	// The interval at which the agent may send its metrics. 0 means never.
 	MetricsIntervalMs uint32 `protobuf:"varint,12,opt,name=metrics_interval_ms,json=metricsIntervalMs,proto3" json:"metrics_interval_ms,omitempty"`
-	// The largest frame that the bridge accepts. 0 indicates a 0.1.0 bridge, which accepts 4 MiB more than the largest
-	// body.
+	// The largest frame that the bridge accepts.
 	MaximumFrameBytes uint32 `protobuf:"varint,13,opt,name=maximum_frame_bytes,json=maximumFrameBytes,proto3" json:"maximum_frame_bytes,omitempty"`
 	// Types whose rows the bridge monitors itself, requesting a comparison when another writer changes them. The agent
 	// compares these types no more often than other types.
@@ -6486,15 +6484,13 @@ type Outcome struct {
 	// another agent as long as it would if none were connected.
 	Leaving bool `protobuf:"varint,10,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// For a Get with diagnose, why the workload is not healthy. The most serious cause is first. A workload that has a
-	// cause is not healthy even if its controller reports that it is ready. Agents of 0.3.0 and earlier report no causes
-	// for such a workload, and bridges of those versions ignore them.
+	// cause is not healthy even if its controller reports that it is ready.
 	Causes []*Cause `protobuf:"bytes,11,rep,name=causes,proto3" json:"causes,omitempty"`
-	// For an Apply or a Create, the number of resources that the API server created rather than updated. Agents of 0.3.0
-	// and earlier never set this field.
+	// For an Apply or a Create, the number of resources that the API server created rather than updated.
 	CreatedCount *uint32 `protobuf:"varint,12,opt,name=created_count,json=createdCount,proto3,oneof" json:"created_count,omitempty"`
 	// For a Get with diagnose of a built-in workload, healthy or not, the sum of the restart counts of the containers and
 	// native sidecars in its pods that are not being deleted. For a Deployment, these are the pods of the current
-	// ReplicaSet. Unset if the agent did not read all pods. Agents of 0.3.0 and earlier never set this field.
+	// ReplicaSet. Unset if the agent did not read all pods.
 	RestartCount  *uint64 `protobuf:"varint,13,opt,name=restart_count,json=restartCount,proto3,oneof" json:"restart_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6644,7 +6640,7 @@ type Cause struct {
 	// If the affected containers are ready, how much longer they must stay up for the cause to end. Otherwise zero.
 	ResolvesInMs uint64 `protobuf:"varint,9,opt,name=resolves_in_ms,json=resolvesInMs,proto3" json:"resolves_in_ms,omitempty"`
 	// The workload may only be waiting, for example for capacity or for a slow start. Only a limit that the workload
-	// states itself applies to such a cause. Agents of version 0.6.0 or earlier never set this field.
+	// states itself applies to such a cause.
 	Waiting       bool `protobuf:"varint,10,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6832,8 +6828,7 @@ type Failure struct {
 	Code uint32 `protobuf:"varint,4,opt,name=code,proto3" json:"code,omitempty"`
 	// kubectl's message prefix, if any, such as `error when applying patch:`.
 	Context string `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
-	// With CAUSE_UNKNOWN_KIND: the kind may exist after all, because discovery failed for its API group. Agents of version
-	// 0.2.0 or earlier never set this field.
+	// With CAUSE_UNKNOWN_KIND: the kind may exist after all, because discovery failed for its API group.
 	DiscoveryFailed bool `protobuf:"varint,6,opt,name=discovery_failed,json=discoveryFailed,proto3" json:"discovery_failed,omitempty"`
 	// With CAUSE_CLIENT: "UnsupportedOperation" if the agent is too old for the operation. Otherwise empty.
 	ReasonCode    string `protobuf:"bytes,7,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
@@ -7346,16 +7341,16 @@ type Get struct {
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// If the object still has this resourceVersion, the agent watches it for up to wait_ms and returns it as soon as it
-	// changes. After wait_ms it returns the unchanged object. Agents of 0.2.0 and earlier ignore both fields and respond
-	// immediately. For a Job that finished and was deleted after this version, agents after 0.4.0 return its last state.
+	// changes. After wait_ms it returns the unchanged object. For a Job that finished and was deleted after this version,
+	// the agent returns its last state.
 	WaitAfterVersion string `protobuf:"bytes,4,opt,name=wait_after_version,json=waitAfterVersion,proto3" json:"wait_after_version,omitempty"`
 	WaitMs           uint32 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	// If the object is a workload that is not healthy, the agent also reports why in Outcome.causes. A failure to find
-	// the causes never fails the operation. Agents of 0.2.0 and earlier ignore this field.
+	// the causes never fails the operation.
 	Diagnose bool `protobuf:"varint,6,opt,name=diagnose,proto3" json:"diagnose,omitempty"`
 	// With diagnose, the number of log lines to include for each cause that is a container exit.
 	LogLines uint32 `protobuf:"varint,7,opt,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
-	// Include metadata.managedFields in the output. Agents of 0.2.0 and earlier ignore this field.
+	// Include metadata.managedFields in the output.
 	ManagedFields bool `protobuf:"varint,8,opt,name=managed_fields,json=managedFields,proto3" json:"managed_fields,omitempty"`
 	// See List.table.
 	Table         bool `protobuf:"varint,9,opt,name=table,proto3" json:"table,omitempty"`
@@ -7468,11 +7463,10 @@ type List struct {
 	Objects []string `protobuf:"bytes,5,rep,name=objects,proto3" json:"objects,omitempty"`
 	// Used instead of namespace.
 	AllNamespaces bool `protobuf:"varint,6,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
-	// The list fills Clouddriver's cache, so the agent's kubernetes.cacheFields applies. Agents of 0.4.0 and earlier
-	// ignore this field.
+	// The list fills Clouddriver's cache, so the agent's kubernetes.cacheFields applies.
 	Poll bool `protobuf:"varint,7,opt,name=poll,proto3" json:"poll,omitempty"`
 	// The output is a stream of the API server's meta.k8s.io/v1 Tables. The object of a row has only its type, namespace
-	// and name. Agents of 0.4.0 and earlier, and APIs without tables, return the resources instead.
+	// and name. APIs without tables return the resources instead.
 	Table         bool `protobuf:"varint,8,opt,name=table,proto3" json:"table,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7822,7 +7816,7 @@ type Delete struct {
 	GracePeriodSeconds int64 `protobuf:"zigzag64,7,opt,name=grace_period_seconds,json=gracePeriodSeconds,proto3" json:"grace_period_seconds,omitempty"`
 	Wait               bool  `protobuf:"varint,8,opt,name=wait,proto3" json:"wait,omitempty"`
 	// If set, the API server deletes the named object only if it still has this UID and this resourceVersion, and fails
-	// with Conflict otherwise. Agents of 0.2.0 and earlier ignore both fields.
+	// with Conflict otherwise.
 	Uid             string `protobuf:"bytes,9,opt,name=uid,proto3" json:"uid,omitempty"`
 	ResourceVersion string `protobuf:"bytes,10,opt,name=resource_version,json=resourceVersion,proto3" json:"resource_version,omitempty"`
 	unknownFields   protoimpl.UnknownFields

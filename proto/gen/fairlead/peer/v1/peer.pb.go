@@ -832,7 +832,6 @@ type ServingSession struct {
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Session string                 `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
 	// Changes when a mutation of the account starts or ends on the called bridge, including one that it only relays.
-	// Bridges of 0.5.0 and earlier do not set it.
 	WriteCount    *uint32 `protobuf:"varint,3,opt,name=write_count,json=writeCount,proto3,oneof" json:"write_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -976,9 +975,9 @@ type OpenRelay struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The session ID, as stored in fairlead_session.
 	Session string `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
-	// Always true. If it is false, a 0.1.0 bridge closes the relay instead of returning an operation.
+	// Always true, because bridges of 0.7.0 read it.
 	TakesReturned bool `protobuf:"varint,2,opt,name=takes_returned,json=takesReturned,proto3" json:"takes_returned,omitempty"`
-	// The caller supports RelayResponse.closing. False for bridges of version 0.2.0 or earlier.
+	// The caller supports RelayResponse.closing.
 	TakesClosing  bool `protobuf:"varint,3,opt,name=takes_closing,json=takesClosing,proto3" json:"takes_closing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1194,7 +1193,7 @@ type RelayOpened struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The instance ID of the session's agent.
 	Instance string `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
-	// The agent's capability. Bridges of 0.4.0 and earlier do not set it.
+	// The agent's capability.
 	Capability    uint32 `protobuf:"varint,2,opt,name=capability,proto3" json:"capability,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

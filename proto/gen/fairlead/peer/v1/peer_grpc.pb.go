@@ -56,14 +56,12 @@ type PeerServiceClient interface {
 	// Resync resyncs an account that the called bridge caches, like ResyncAccount in admin.v1. The calling bridge has
 	// already authorized the user.
 	//
-	// Errors: FAILED_PRECONDITION (the resync failed), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
+	// Errors: FAILED_PRECONDITION (the resync failed).
 	Resync(ctx context.Context, in *ResyncRequest, opts ...grpc.CallOption) (*ResyncResponse, error)
 	// Polls returns the results of Clouddriver's recent polls through the called bridge in polling mode.
 	Polls(ctx context.Context, in *PollsRequest, opts ...grpc.CallOption) (*PollsResponse, error)
 	// Probe returns the called bridge's own problems. Each bridge calls it on every other live bridge, to check that the
 	// advertised address is reachable. The TLS handshake verifies the called bridge's name.
-	//
-	// Errors: UNIMPLEMENTED (the called bridge is version 0.4.0 or earlier).
 	Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeResponse, error)
 }
 
@@ -162,14 +160,12 @@ type PeerServiceServer interface {
 	// Resync resyncs an account that the called bridge caches, like ResyncAccount in admin.v1. The calling bridge has
 	// already authorized the user.
 	//
-	// Errors: FAILED_PRECONDITION (the resync failed), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
+	// Errors: FAILED_PRECONDITION (the resync failed).
 	Resync(context.Context, *ResyncRequest) (*ResyncResponse, error)
 	// Polls returns the results of Clouddriver's recent polls through the called bridge in polling mode.
 	Polls(context.Context, *PollsRequest) (*PollsResponse, error)
 	// Probe returns the called bridge's own problems. Each bridge calls it on every other live bridge, to check that the
 	// advertised address is reachable. The TLS handshake verifies the called bridge's name.
-	//
-	// Errors: UNIMPLEMENTED (the called bridge is version 0.4.0 or earlier).
 	Probe(context.Context, *ProbeRequest) (*ProbeResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
@@ -372,7 +368,7 @@ const (
 // agent.v1.AgentService. The called bridge serves only its own sessions, so a stream is relayed at most once.
 //
 // Errors: UNAUTHENTICATED (no such session), ALREADY_EXISTS (the session already has this stream), UNAVAILABLE (the
-// session has ended), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
+// session has ended).
 type StreamServiceClient interface {
 	// Inventory continues AgentService.Inventory. The response header "fairlead-accepted" confirms the secret.
 	Inventory(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[v1.InventoryUp, v1.InventoryDown], error)
@@ -436,7 +432,7 @@ func (c *streamServiceClient) Drain(ctx context.Context, in *DrainRequest, opts 
 // agent.v1.AgentService. The called bridge serves only its own sessions, so a stream is relayed at most once.
 //
 // Errors: UNAUTHENTICATED (no such session), ALREADY_EXISTS (the session already has this stream), UNAVAILABLE (the
-// session has ended), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
+// session has ended).
 type StreamServiceServer interface {
 	// Inventory continues AgentService.Inventory. The response header "fairlead-accepted" confirms the secret.
 	Inventory(grpc.BidiStreamingServer[v1.InventoryUp, v1.InventoryDown]) error
@@ -558,7 +554,7 @@ type HandoverServiceClient interface {
 	// CheckHandover sends a check to a session of the called bridge, and waits for the result. The calling bridge has
 	// already authorized the user.
 	//
-	// Errors: FAILED_PRECONDITION (there is no result), UNIMPLEMENTED (the called bridge is version 0.5.0 or earlier).
+	// Errors: FAILED_PRECONDITION (there is no result).
 	CheckHandover(ctx context.Context, in *CheckHandoverRequest, opts ...grpc.CallOption) (*CheckHandoverResponse, error)
 }
 
@@ -589,7 +585,7 @@ type HandoverServiceServer interface {
 	// CheckHandover sends a check to a session of the called bridge, and waits for the result. The calling bridge has
 	// already authorized the user.
 	//
-	// Errors: FAILED_PRECONDITION (there is no result), UNIMPLEMENTED (the called bridge is version 0.5.0 or earlier).
+	// Errors: FAILED_PRECONDITION (there is no result).
 	CheckHandover(context.Context, *CheckHandoverRequest) (*CheckHandoverResponse, error)
 	mustEmbedUnimplementedHandoverServiceServer()
 }
@@ -669,8 +665,6 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // InspectionService gives a bridge access to the plugin of another bridge. No call is forwarded to a third bridge.
-//
-// Errors: UNIMPLEMENTED (the called bridge is version 0.5.0 or earlier).
 type InspectionServiceClient interface {
 	// Run runs an inspection.
 	//
@@ -713,8 +707,6 @@ func (c *inspectionServiceClient) Complete(ctx context.Context, in *v11.Inspecti
 // for forward compatibility.
 //
 // InspectionService gives a bridge access to the plugin of another bridge. No call is forwarded to a third bridge.
-//
-// Errors: UNIMPLEMENTED (the called bridge is version 0.5.0 or earlier).
 type InspectionServiceServer interface {
 	// Run runs an inspection.
 	//

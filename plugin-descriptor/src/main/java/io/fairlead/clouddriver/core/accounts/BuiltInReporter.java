@@ -66,7 +66,7 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
     this.cacheSettings = cacheSettings;
   }
 
-  /** Sends a report if one is due. It only logs a failure, which is expected with an older bridge. */
+  /** Sends a report if one is due. It only logs a failure. */
   void poll() {
     try {
       scan();
@@ -131,18 +131,8 @@ final class BuiltInReporter implements SmartInitializingSingleton, DisposableBea
 
   /** Returns false if the report must be sent again. */
   private boolean renew() throws IOException {
-    if (digest.isEmpty()) {
-      return true; // The bridge is too old for renewals.
-    }
-    try {
-      return send("RenewBuiltInReport", Map.of("replica", accounts.replicaId(), "digest", digest))
-          .path("renewed").asBoolean();
-    } catch (IOException e) {
-      if (BridgeClient.isUnimplemented(e)) {
-        return false;
-      }
-      throw e;
-    }
+    return send("RenewBuiltInReport", Map.of("replica", accounts.replicaId(), "digest", digest))
+        .path("renewed").asBoolean();
   }
 
   private JsonNode withState(JsonNode account, Map<String, ?> pollResults) {

@@ -255,7 +255,7 @@ public final class BridgeClient {
     }
   }
 
-  /** Reports whether a unary call failed because the bridge is too old to have the method. */
+  /** Reports whether a unary call failed because the bridge was built without the optional feature. */
   public static boolean isUnimplemented(IOException e) {
     int status = e instanceof NotStartedException ? ((NotStartedException) e).httpStatus : 0;
     return status == 404 || status == 501;

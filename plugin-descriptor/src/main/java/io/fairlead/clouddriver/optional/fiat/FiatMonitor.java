@@ -99,7 +99,7 @@ public final class FiatMonitor implements SmartInitializingSingleton, Disposable
         syncId = bridge.call("ClaimRoleSync", Map.of(), BRIDGE_TIMEOUT).path("id").asText();
         sync = syncId.isEmpty() ? null : threads.submit(() -> callFiat(FiatClient::syncRoles));
       }
-    } catch (Throwable e) { // This is expected with an older bridge. An error would cancel all later rounds.
+    } catch (Throwable e) { // An error would cancel all later rounds.
       log.debug("Fairlead: failed to exchange role syncs with the bridge: {}", e.toString());
     }
   }

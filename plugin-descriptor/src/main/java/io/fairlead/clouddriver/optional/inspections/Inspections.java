@@ -72,7 +72,7 @@ final class Inspections implements SmartInitializingSingleton, DisposableBean, R
     }
   }
 
-  /** Returns false if a call failed, which is expected with an older bridge. */
+  /** Returns false if a call failed. */
   private boolean serveNext() {
     try {
       JsonNode response = bridge.call("ClaimInspection", Map.of(), BridgeClient.IDLE_TIMEOUT);

@@ -24,7 +24,7 @@
  * another application's pods is no special case.
  *
  * <p>Each request reads the revisions that its models depend on, so nothing is invalidated and no message can be lost.
- * A fence's {@code tracked_epoch} shows whether its writer updates revisions, which older bridges do not. After a
+ * A fence's {@code tracked_epoch} shows whether its writer updates revisions. After a
  * revision or the account's epoch has changed, only the roots whose hashes or links differ are rebuilt. A changed pod
  * thus rebuilds its own cluster and Services, and no other workload. Models also expire every 30 minutes, because a
  * manual edit changes no hash.

@@ -124,7 +124,7 @@ final class DefaultNamespaces {
           + "common default namespace; set a namespace that they share, or run the stage on each member's account; "
           + "nothing was changed");
     }
-    throw rejection(name, "its agent or its bridge is too old to report it");
+    throw rejection(name, "its agent has not reported it");
   }
 
   private static void applyToTarget(Object description, String account, String namespace) {

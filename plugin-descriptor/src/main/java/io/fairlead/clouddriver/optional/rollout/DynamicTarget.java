@@ -47,8 +47,8 @@ final class DynamicTarget {
         "resolution", checkpoint.resolution);
   }
 
-  /** Stores the targets in the bridge's first request for plans. Returns false if a bridge of 0.5.0 has sent none. */
-  boolean store(JsonNode planRequest) {
+  /** Stores the targets in the bridge's first request for plans. */
+  void store(JsonNode planRequest) {
     Map<String, Checkpoint.Target> targets = new TreeMap<>();
     planRequest.path("targets").properties().forEach(entry -> {
       Checkpoint.Target target = new Checkpoint.Target();
@@ -59,6 +59,5 @@ final class DynamicTarget {
     });
     checkpoint.targets = targets;
     checkpoint.resolution = planRequest.path("resolution").asText();
-    return !targets.isEmpty();
   }
 }

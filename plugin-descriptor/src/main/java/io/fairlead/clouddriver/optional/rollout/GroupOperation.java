@@ -199,7 +199,7 @@ final class GroupOperation implements AtomicOperation<Object> {
       List<String> members = new ArrayList<>();
       lastFrame.path("plan").path("members").forEach(member -> members.add(member.asText()));
       if (dynamicTarget != null && checkpoint.plans.isEmpty()) {
-        storeTargets(lastFrame.get("plan"));
+        dynamicTarget.store(lastFrame.get("plan"));
       }
       plans.plan(members);
       requireReadResponses();
@@ -213,13 +213,6 @@ final class GroupOperation implements AtomicOperation<Object> {
     Map<?, ?> traffic = Maps.asMap(stage.get("trafficManagement"));
     if (Boolean.parseBoolean(String.valueOf(traffic.get("enabled")))) {
       request.put("rolloutStrategy", Objects.toString(Maps.asMap(traffic.get("options")).get("strategy"), ""));
-    }
-  }
-
-  private void storeTargets(JsonNode planRequest) {
-    if (!dynamicTarget.store(planRequest)) {
-      taskLog.add(TaskWarnings.PREFIX + "group " + group + ": every member gets the version that the stage shows, "
-          + "because the bridge cannot resolve a dynamic target; upgrade the bridge");
     }
   }
 

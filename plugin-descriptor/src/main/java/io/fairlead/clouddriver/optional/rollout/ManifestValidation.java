@@ -80,7 +80,7 @@ final class ManifestValidation {
     }
   }
 
-  /** Throws if an annotation is invalid, or if the bridge cannot be asked. An older bridge validates nothing. */
+  /** Throws if an annotation is invalid, or if the bridge cannot be asked. A core-only bridge validates nothing. */
   void run() {
     if (manifests.isEmpty()) {
       return;
@@ -98,9 +98,6 @@ final class ManifestValidation {
       throw new IllegalStateException("account \"" + account + "\": cannot validate the fairlead.io annotations: "
           + e.getMessage() + "; nothing was changed", e);
     }
-    if (!response.path("supportsVerification").asBoolean()) {
-      rejectVerification();
-    }
     JsonNode problems = response.path("problems");
     if (problems.size() > 0) {
       StringBuilder message =
@@ -110,11 +107,11 @@ final class ManifestValidation {
     }
   }
 
-  /** Throws if there is a verification Job, which an older bridge would run before the workloads are healthy. */
+  /** Throws if there is a verification Job, which a core-only bridge would run before the workloads are healthy. */
   private void rejectVerification() {
     if (hasVerification) {
       throw new IllegalStateException("account \"" + account + "\": annotation " + VERIFY_ANNOTATION
-          + " needs a newer bridge; upgrade the bridge; nothing was changed");
+          + " is not supported by this bridge; nothing was changed");
     }
   }
 

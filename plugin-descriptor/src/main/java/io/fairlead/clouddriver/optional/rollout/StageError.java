@@ -9,7 +9,7 @@ import java.util.StringJoiner;
 final class StageError {
   private StageError() {}
 
-  /** Formats the protocol's {@code RolloutResponse.Result}. Older bridges send no sections and no link. */
+  /** Formats the protocol's {@code RolloutResponse.Result}. The sections and the link are optional. */
   static String format(JsonNode result) {
     StringJoiner blocks = new StringJoiner("\n\n").setEmptyValue(DisplayText.format(result.path("error").asText()));
     for (JsonNode section : result.path("errorSections")) {

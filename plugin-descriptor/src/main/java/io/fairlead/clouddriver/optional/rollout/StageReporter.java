@@ -81,7 +81,7 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
     }
   }
 
-  /** Returns an empty message after a failure, which is expected with an older bridge. The next round retries. */
+  /** Returns an empty message after a failure. The next round retries. */
   private JsonNode callBridge(String method, Map<String, ?> message, Duration timeout) {
     try {
       return bridge.call(method, message, timeout);

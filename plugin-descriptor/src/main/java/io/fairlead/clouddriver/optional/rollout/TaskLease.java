@@ -117,10 +117,7 @@ final class TaskLease {
           state = State.LOST;
         }
       } catch (IOException e) {
-        // An older bridge stores nothing. If a newer one has a checkpoint, that checkpoint must not become outdated.
-        if (!BridgeClient.isUnimplemented(e) || isResumable) {
-          throw new BridgeClient.NotStartedException(e.getMessage(), e);
-        }
+        throw new BridgeClient.NotStartedException(e.getMessage(), e);
       }
     }
     try {

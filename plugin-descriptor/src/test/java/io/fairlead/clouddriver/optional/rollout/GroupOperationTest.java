@@ -251,15 +251,6 @@ class GroupOperationTest {
     assertEquals(Map.of("a", "scale x1", "b", "scale x2", "c", "scale x2"), plans(1));
   }
 
-  @Test
-  void usesOrcasTargetWithAnOlderBridge() {
-    bridge.rollouts.addAll(List.of(frames(PLAN_ALL_MEMBERS), frames("{'result':{'member':'a','outputs':[{}]}}")));
-    newOperation(() -> kubectl("delete replicaSet web-1", ""), deleteSecondNewest()).operate(List.of());
-    String command = "delete replicaSet web-1";
-    assertEquals(Map.of("a", command, "b", command, "c", command), plans(1));
-    assertTrue(taskLog().stream().anyMatch(line -> line.endsWith("upgrade the bridge")));
-  }
-
   private static Checkpoint deleteSecondNewest() {
     Checkpoint checkpoint = new Checkpoint();
     checkpoint.operation = "deleteManifest";

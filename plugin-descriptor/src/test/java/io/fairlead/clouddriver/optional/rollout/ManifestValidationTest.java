@@ -75,7 +75,7 @@ class ManifestValidationTest {
   }
 
   @Test
-  void skipsValidationWithAnOlderBridge() {
+  void skipsValidationWithACoreOnlyBridge() {
     for (int status : List.of(404, 501)) {
       bridge.validationErrors.add(status);
       assertEquals("deployed", deploy(BridgeRetry.DEFAULT, ANNOTATED));
@@ -84,14 +84,11 @@ class ManifestValidationTest {
   }
 
   @Test
-  void rejectsVerificationWithAnOlderBridge() {
+  void rejectsVerificationWithACoreOnlyBridge() {
     Map<?, ?> job = Map.of("kind", "Job", "metadata", Map.of("annotations", Map.of("fairlead.io/verify", "true")));
     bridge.validationErrors.add(404);
-    for (String older : List.of("a bridge without validation", "a bridge without verification")) {
-      assertTrue(assertThrows(IllegalStateException.class, () -> deploy(BridgeRetry.NONE, job), older).getMessage()
-          .contains("upgrade the bridge"), older);
-    }
-    bridge.validationResponse = "{\"supportsVerification\":true}";
+    assertTrue(assertThrows(IllegalStateException.class, () -> deploy(BridgeRetry.NONE, job)).getMessage()
+        .contains("is not supported by this bridge"));
     assertEquals("deployed", deploy(BridgeRetry.NONE, job));
   }
 

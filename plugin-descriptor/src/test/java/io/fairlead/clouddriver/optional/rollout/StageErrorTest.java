@@ -30,7 +30,7 @@ class StageErrorTest {
   }
 
   @Test
-  void formatsTheErrorOfAnOlderBridge() {
+  void formatsAnErrorWithoutSections() {
     assertEquals("stopped:  \n`a: <b>`", format(Map.of("error", "stopped:\n  a: <b>")));
   }
 }

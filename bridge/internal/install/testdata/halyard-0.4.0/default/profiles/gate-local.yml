@@ -1,9 +1,0 @@
-spinnaker:
-  extensibility:
-    repositories:
-      fairlead-deck:
-        url: "file:///opt/fairlead/deck/plugins.json"
-    deck-proxy:
-      plugins:
-        Fairlead.Deck:
-          enabled: true

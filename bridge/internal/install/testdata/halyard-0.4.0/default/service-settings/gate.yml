@@ -1,5 +1,0 @@
-kubernetes:
-  volumes:
-    - id: fairlead-deck-plugin
-      type: configMap
-      mountPath: /opt/fairlead/deck

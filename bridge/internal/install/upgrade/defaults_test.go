@@ -1,0 +1,67 @@
+package upgrade
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/admin/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/base/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/core/config"
+	"github.com/fairlead/fairlead/bridge/internal/core/identity"
+	"github.com/fairlead/fairlead/bridge/internal/core/store"
+	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestCheckDefaults_NamesAffectedAccountsAndGroups(t *testing.T) {
+	d := storetest.Migrated(t)
+	s := d.Open(t)
+	for name, row := range map[string]struct{ declaration, facts string }{
+		"moved":   {`{"movedFrom":["old-cluster"]}`, `{"serverVersion":"v1.34.0","cacheFields":"reduced"}`},
+		"default": {`{}`, `{"serverVersion":"v1.34.0"}`},
+	} {
+		_, err := s.PutAccount(t.Context(), name, row.declaration, "agent", store.AccountPreconditions{})
+		must.NoError(t, err)
+		d.Exec(t, "UPDATE fairlead_account SET facts = ? WHERE name = ?", row.facts, name)
+	}
+	cfg := &config.Config{}
+	cfg.Agents.Certificates = []identity.CertificateRule{{Accounts: []string{"shop-*"}}, {Accounts: []string{"bank-*"}}}
+	labels := map[string]string{"env": "prod"}
+	groups := []groupspec.Spec{
+		{Name: "open", Accounts: []string{"*"}, Labels: labels},
+		{Name: "named", Accounts: []string{"shop-*"}, Labels: labels},
+	}
+
+	findings, err := checkDefaults(t.Context(), s, cfg, groups, []string{firstMigration})
+	must.NoError(t, err)
+
+	want := []struct {
+		level        doctor.Level
+		part, suffix string
+	}{
+		{doctor.Fault, `rejects the rollouts of group "open"`, ""},
+		{doctor.Warning, "cache only the fields", ": default"},
+		{doctor.Warning, "needs approval", ": moved"},
+		{doctor.Warning, "fails a stage", ": default, moved"},
+	}
+	if len(findings) != len(want) {
+		t.Fatalf("got the findings %v", findings)
+	}
+	for i, w := range want {
+		f := findings[i]
+		if f.Level != w.level || !strings.Contains(f.Text, w.part) || !strings.HasSuffix(f.Text, w.suffix) {
+			t.Errorf("got the finding %v, want %v", f, w)
+		}
+	}
+}
+
+func TestChecks_RejectPeersBeforeThePreviousRelease(t *testing.T) {
+	running := []store.RunningProcess{
+		{Name: "old", Version: "v0.6.0", Capability: 6}, {Name: "previous", Version: "v0.7.0", Capability: 6},
+	}
+	for peer, findings := range map[string][]doctor.Finding{"bridge": checkBridges(running), "agent": checkAgents(running)} {
+		if len(findings) != 2 || findings[0].Level != doctor.Fault || !strings.Contains(findings[0].Text, peer+" old") {
+			t.Errorf("%s: got the findings %v", peer, findings)
+		}
+	}
+}
