@@ -5,6 +5,7 @@
 //	prepare test|check   prepares only the parts that this make target uses
 //	prepare gate         prepares only the parts that `make test` and `make ci` use
 //	prepare demo         prepares the demo and copies its programs to bin/
+//	prepare path cache   prints the cache directory
 //	prepare path tools   prints the directory of the pinned development tools, built if necessary
 //	prepare path plugin  prints the path of the plugin jar, built if necessary
 //	prepare path java    prints the home of the JDK that builds the plugin
@@ -77,6 +78,8 @@ func run(ctx context.Context, names []string) error {
 
 func findPath(ctx context.Context, cache *build.Cache, name string) (string, error) {
 	switch name {
+	case "cache":
+		return cache.Dir, nil
 	case "tools":
 		return cache.Tools(ctx)
 	case "nodejs":

@@ -112,14 +112,21 @@ xargs -0 -n1 go mod edit -json >/dev/null`}
 // lintStep checks all modules of testenv/lint.work in one run. The linter keys its cache by go.mod, so separate runs
 // would each analyze the standard library, client-go and gRPC again.
 //
-// Cached findings have absolute paths, and the linter reads those files to apply exclusions. A cache shared with
-// another checkout would make the result depend on that checkout.
+// Cached findings have absolute paths, and the linter reads those files to apply exclusions. It therefore checks a copy
+// of the sources that has the same path for every checkout, so that all checkouts can share its cache.
 //
 // The linter has a low priority, so that it does not delay the tests beside it. Only the step has a timeout.
 func lintStep() Step {
 	env, parallel := build.BulkCompiler()
 	return Step{Name: "lint", Env: []string{"GOGC=300", "GOMEMLIMIT=6GiB"}, Script: toolsPathScript + `
-export GOLANGCI_LINT_CACHE="$PWD/bin/lint-cache" GOWORK="$PWD/testenv/lint.work"
+dir=$(bin/prepare path cache)/lint
+exec 9>"$dir.lock"
+flock 9
+rm -rf "$dir/source"
+mkdir -p "$dir/source"
+tar -c --exclude=./.git --exclude=./bin --exclude=./dist --exclude=target --exclude=node_modules . | tar -x -C "$dir/source"
+cd "$dir/source"
+export GOLANGCI_LINT_CACHE="$dir/cache" GOWORK="$PWD/testenv/lint.work"
 patterns="./... ./images/... ./integration/install/... ./integration/monitoring/..."
 # The linter would download and compile the packages too, but with slower settings.
 GOMAXPROCS=16 go list -e -test $patterns >/dev/null
@@ -305,7 +312,7 @@ func postgresGateStep() Step {
 		Name: "postgres", Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"},
 		Test: &GoTest{
 			Packages: []string{"./integration/endtoend", "./bridge/internal/core/store", "./bridge/internal/group"},
-			Run:      "^Test(Store_WithRealServer$|(RolloutJournal|Scrub|PutAccount|ConflictingCachedNames|EndToEnd)_)",
+			Run:      "^Test(Store_WithRealServer$|(RolloutJournal|Conversion|PutAccount|ConflictingCachedNames|EndToEnd)_)",
 			// The step "spinnaker" has these faults, one of which restarts Clouddriver.
 			Skip: "^TestEndToEnd_/./faults",
 		},

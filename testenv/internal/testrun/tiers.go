@@ -62,9 +62,8 @@ func testTier(unit []string) Plan {
 	}}
 }
 
-// longCompatTestsPattern selects the compatibility tests that only test-all runs. It includes every test that builds a
-// release before the previous one.
-const longCompatTestsPattern = "WithClouddriver|OnPostgres|KeepsGroupsOf030|RequiredSteps_|MixedBridges_|RollbackTo050_"
+// longCompatTestsPattern selects the compatibility tests that only test-all runs.
+const longCompatTestsPattern = "WithClouddriver|OnPostgres|FailsNoStage"
 
 // ownClouddriverTestPattern selects the unit test that starts a Clouddriver. Only test-all runs it.
 const ownClouddriverTestPattern = "^TestBuiltInAccounts_InRealClouddriver$"
@@ -86,9 +85,11 @@ func ciTier(root string, unit []string) Plan {
 		// Long suites come first, so that none of them runs alone at the end.
 		{Jobs: jobs(), Steps: []Step{
 			inBackground(lintStep()), raced, robustness, convergenceGateStep(),
-			withSkipPattern(deferred, ownClouddriverTestPattern),
 			withSkipPattern(suiteStep("compat"), longCompatTestsPattern), postgresGateStep(),
-			withRunPattern(suiteStep("node"), "^TestCanary_"),
+		}},
+		// These steps start real control planes, whose requests time out beside the race detector and the linter.
+		{Jobs: jobs(), Steps: []Step{
+			withSkipPattern(deferred, ownClouddriverTestPattern), withRunPattern(suiteStep("node"), "^TestCanary_"),
 		}},
 	}}
 }
