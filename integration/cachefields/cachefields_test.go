@@ -41,20 +41,13 @@ func TestCacheFields_KeepsMarkerOutOfTables(t *testing.T) {
 		ConfigureBridge: func(config map[string]any) {
 			config["cache"] = map[string]any{"policies": []any{map[string]any{"accounts": []string{"*"}, "all": true}}}
 		},
-		ConfigureAgent: func(config map[string]any) { delete(config["kubernetes"].(map[string]any), "cacheFields") },
 	})
 	ctx := must.Context(t, 6*time.Minute)
-	f.awaitRows(ctx, t, "full")
-	f.expectDoctorLevel(ctx, t, "warning")
-
-	must.NoError(t, f.SetCacheFields(0, "reduced"))
 	f.awaitRows(ctx, t, "reduced")
-	f.expectDoctorLevel(ctx, t, "ok")
 	t.Run("an unread change and a restart write nothing", func(t *testing.T) { f.testNoWrites(ctx, t) })
 
 	must.NoError(t, f.SetCacheFields(0, "full"))
 	f.awaitRows(ctx, t, "full")
-	f.expectDoctorLevel(ctx, t, "ok")
 
 	t.Run("replicas with different settings do not overwrite each other", func(t *testing.T) {
 		n, err := f.JoinAgent(ctx, 0, f.Clusters[0].Account, testenv.Permissions{})
@@ -137,17 +130,6 @@ func (f *fixture) countRows(ctx context.Context, t *testing.T, condition string)
 	must.NoError(t, tables.Err())
 	must.NoError(t, f.db.QueryRowContext(ctx, strings.Join(counts, " + ")).Scan(&total))
 	return total
-}
-
-func (f *fixture) expectDoctorLevel(ctx context.Context, t *testing.T, level string) {
-	t.Helper()
-	response, err := f.admin.Diagnose(ctx, connect.NewRequest(&adminv1.DiagnoseRequest{}))
-	must.NoError(t, err)
-	findings := slices.DeleteFunc(response.Msg.GetFindings(),
-		func(f *adminv1.Finding) bool { return f.GetCheck() != "cache-fields" })
-	if len(findings) != 1 || findings[0].GetLevel() != level {
-		t.Errorf("got the findings %v, want one at the level %s", findings, level)
-	}
 }
 
 func (f *fixture) testNoWrites(ctx context.Context, t *testing.T) {

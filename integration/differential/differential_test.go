@@ -61,9 +61,6 @@ func startEnvironment(t *testing.T) *testenv.Env {
 	t.Helper()
 	return testenv.UpWithNode(t, testenv.Options{
 		Stock: true, Orca: true, Fiat: true,
-		ProgramEnv: []string{
-			"FAIRLEAD_HEALTH_FAIL_AFTER=" + installedFailAfter.String(),
-		},
 		Configure: func(config object) {
 			for _, account := range config["kubernetes"].(object)["accounts"].([]any) {
 				delete(account.(object), "namespaces")

@@ -31,7 +31,7 @@ type pipeline struct {
 
 	scenario string
 	steps    []step
-	// isLong is true if the pipeline outlasts installedFailAfter.
+	// isLong is true if the pipeline outlasts defaultFailAfter.
 	isLong         bool
 	hasSlowWebhook bool
 	// needsRealNode is true if a result depends on what a container does.

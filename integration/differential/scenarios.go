@@ -11,7 +11,7 @@ const (
 	brokenTimeout = 45 * time.Second
 	// shortWait and longWait are how long a workload waits although it is not broken.
 	shortWait = 20 * time.Second
-	longWait  = installedFailAfter + 45*time.Second
+	longWait  = defaultFailAfter + 45*time.Second
 
 	webDeployment = "deployment web"
 )
@@ -256,7 +256,7 @@ func addReleaseThatLooksReady(p *pipeline) {
 func addEarlyFailure(p *pipeline) {
 	p.isLong = true
 	p.expectFailure("deploy a crash loop", withTimeout(
-		p.deploy(p.workload("Deployment", crashingRelease(), object{"replicas": 1})), installedFailAfter+2*time.Minute))
+		p.deploy(p.workload("Deployment", crashingRelease(), object{"replicas": 1})), defaultFailAfter+2*time.Minute))
 	p.lastStep().agentError = "not resolved within 5m"
 	p.expectSuccess("fix", p.deployHealthy(object{"replicas": 1}))
 }

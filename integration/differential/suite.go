@@ -19,8 +19,8 @@ import (
 
 const (
 	application = "shop"
-	// installedFailAfter is the limit that a first "fairlead install" sets.
-	installedFailAfter = 5 * time.Minute
+	// defaultFailAfter is the bridge's default for health.failAfter.
+	defaultFailAfter = 5 * time.Minute
 	// slowWebhookLabel marks a namespace in which a webhook, if there is one, delays each change of a ReplicaSet.
 	slowWebhookLabel = "slow-webhook"
 )

@@ -21,7 +21,6 @@ func AnnotationsOfCustomKinds() []string {
 	return []string{
 		"moniker.spinnaker.io/{application,cluster,stack,detail,sequence}", "caching.spinnaker.io/ignore",
 		"traffic.spinnaker.io/load-balancers", "deployment.kubernetes.io/revision", "fairlead.io/wait",
-		"rollout.argoproj.io/workload-generation", // Bridges of 0.5.0 and earlier read this annotation.
 	}
 }
 

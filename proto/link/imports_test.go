@@ -16,6 +16,7 @@ var allowedImports = map[string]bool{
 	"slices": true, "sort": true, "strings": true, "strconv": true, "time": true, "unique": true,
 	"github.com/fairlead/fairlead/internal/limits":            true,
 	"github.com/fairlead/fairlead/internal/reasoncode":        true,
+	"github.com/fairlead/fairlead/internal/versions":          true,
 	"google.golang.org/protobuf/proto":                        true,
 	"github.com/fairlead/fairlead/proto/gen/fairlead/link/v1": true,
 }

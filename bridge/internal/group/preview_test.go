@@ -66,12 +66,9 @@ func TestDiffGroup_ReadsNothingOutsideRestrictions(t *testing.T) {
 func TestDiffGroup_NeverReportsUnchangedWithoutDryRun(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.kubectl("*", applyWeb("web:1"))
-		w.intercept = func(account string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-			switch {
-			case op.GetRehearsal() == nil:
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetRehearsal() == nil {
 				return nil, "", nil
-			case account == "shop-00":
-				return member.FailedOutcome("this agent does not support the operation <nil>"), "", nil
 			}
 			return serverError("BadRequest", `admission webhook "audit" does not support dry run`), "", nil
 		}

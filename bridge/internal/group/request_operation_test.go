@@ -146,8 +146,7 @@ func TestRollout_IgnoresPodThatEndedAfterPlanning(t *testing.T) {
 }
 
 func TestRollout_DisableNamesMemberWithoutReplicaSet(t *testing.T) {
-	for name, err := range map[string]error{"no target": nil, "not found": errTargetNotFound,
-		"plugin 0.4.0": errors.New("Could not find kubernetes manifest: replicaSet old")} {
+	for name, err := range map[string]error{"no target": nil, "not found": errTargetNotFound} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.createPods()
 			s := w.disableStage()

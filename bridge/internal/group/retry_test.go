@@ -126,10 +126,11 @@ func TestRetry_RollbackIncludesEarlierAttempts(t *testing.T) {
 // addConvertedRollout stores a rollout that stopped after its first wave. Like those that the migration converts, it has
 // no recorded operations.
 func (w *fixture) addConvertedRollout(verb string) {
-	const plan = `{"waves":[["shop-00"],["shop-01","shop-02"]],"rollout":{"started":1,"outcome":"stopped","members":[
+	const plan = `{"waves":[["shop-00"],["shop-01","shop-02"]],"outcomeCode":"MembersFailed",
+"rollout":{"started":1,"outcome":"stopped","members":[
 {"name":"shop-00","wave":1,"phase":"applied","changed":true},
 {"name":"shop-01","wave":2,"phase":"pending"},{"name":"shop-02","wave":2,"phase":"pending"}]}}`
-	w.journal["old"] = &journalRow{updatedAt: time.Now(), Rollout: store.Rollout{
+	w.journal["old"] = &journalRow{updatedAt: time.Now(), objects: []string{webKey}, Rollout: store.Rollout{
 		ID: "old", Group: "shops", Verb: verb, Target: "n/deployment web", TargetKey: webKey,
 		State: "stopped", StartedWaveCount: 1, StartedAt: time.Now().UnixMilli(), Plan: plan,
 	}}

@@ -158,8 +158,8 @@ func TestWaitingRollback_Ends(t *testing.T) {
 	run("direct deploy", "hotfix 1 1", 0, func(_ *testing.T, w *fixture, _ string) {
 		w.kubectl("shop-00", applyWeb("hotfix"))
 	})
-	run("same version through an older bridge", "2 1 1", 0, func(_ *testing.T, w *fixture, _ string) {
-		w.operations = []store.Operation{{ID: "a", Account: "shop-00", Verb: "apply", Target: "n/Deployment web",
+	run("direct deploy of the same version", "2 1 1", 0, func(_ *testing.T, w *fixture, _ string) {
+		w.operations = []store.Operation{{ID: "a", Account: "shop-00", Verb: "apply", ObjectKeys: webKey + "\n",
 			Outcome: "succeeded", Started: time.Now().UnixMilli()}}
 	})
 	run("time limit", "2 1 1", 1, func(*testing.T, *fixture, string) { time.Sleep(24 * time.Hour) })

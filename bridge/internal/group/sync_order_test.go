@@ -99,17 +99,17 @@ func TestSync_KeepsLaterRolloutOfOtherGroup(t *testing.T) {
 
 func TestSync_KeepsDeleteThroughAccount(t *testing.T) {
 	for _, c := range []struct{ target, outcome, want string }{
-		{"n/deploy web", "succeeded", "Superseded"}, {"n/deployment -l !canary", "running", "Superseded"},
-		{"n/deploy web", "failed", "ok"}, {"other/deploy web", "succeeded", "ok"}, {"n/service web", "succeeded", "ok"},
+		{webKey, "succeeded", "Superseded"}, {"deployment/n/", "running", "Superseded"},
+		{webKey, "failed", "ok"}, {"deployment/other/web", "succeeded", "ok"}, {"service/n/web", "succeeded", "ok"},
 	} {
 		runWithFixture(t, c.target, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployStage(applyWeb("1")))
 			for range 1500 { // The delete is on the second page.
 				time.Sleep(time.Millisecond)
 				w.operations = append(w.operations, store.Operation{Account: "shop-01", Verb: "delete",
-					Target: "n/pod web", Outcome: c.outcome, Started: time.Now().UnixMilli()})
+					ObjectKeys: "pod/n/web\n", Outcome: c.outcome, Started: time.Now().UnixMilli()})
 			}
-			w.operations[1499].Target = c.target
+			w.operations[1499].ObjectKeys = c.target + "\n"
 			w.kubectl("shop-01", inNamespace("delete deployment/web"))
 			w.expectSync(t, "- "+c.want+" -")
 		})

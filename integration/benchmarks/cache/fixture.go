@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/countingproxy"
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -92,7 +94,7 @@ func (p *fixture) setUp(ctx context.Context, accounts int,
 		},
 		ConfigureAgent: func(config map[string]any) {
 			config["kubernetes"].(map[string]any)["accounts"] = declared
-			config["kubernetes"].(map[string]any)["cacheFields"] = p.bench.fields
+			config["kubernetes"].(map[string]any)["cacheFields"] = cmp.Or(p.bench.fields, cachefields.Full)
 			config["logging"] = map[string]any{"level": "warn", "format": "text"}
 			link := config["clouddriver"].(map[string]any)
 			if p.proxy == nil {

@@ -8,8 +8,6 @@
 // Problems returns the list behind "fairlead status", the console and the metrics. Extend turns that list into the
 // report of "fairlead doctor": it adds entries, and never changes or removes one.
 //
-// Finding and Profile keep their fields and methods, because released function signatures contain them.
-//
 // # The report
 //
 // A problem is an error or a warning of a continuous check, unless it is a note. A new check therefore reaches every

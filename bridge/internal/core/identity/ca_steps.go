@@ -108,8 +108,8 @@ func (a *Authority) rollBack(now time.Time) (*Authority, error) {
 		return nil, fmt.Errorf(`%w: there is no previous CA; a rollback is possible only `+
 			`between "fairlead ca activate" and "fairlead ca retire"`, ErrCARotationBlocked)
 	case previous == nil:
-		return nil, fmt.Errorf("%w: the key of the previous CA is no longer stored, because that CA was already "+
-			"rolled back; give every agent the pin %s instead",
+		return nil, fmt.Errorf("%w: the key of the previous CA is no longer stored, for example because that CA "+
+			"was already rolled back; give every agent the pin %s instead",
 			ErrCARotationBlocked, a.Pin())
 	}
 	var inactive []inactiveCA

@@ -75,7 +75,7 @@ func TestRotateAuthority_FinishesARotationWithoutThePreviousKey(t *testing.T) {
 	must.NoError(t, err)
 
 	_, err = RotateAuthority(t.Context(), f.secrets, f.key, StepRollback, f.now, acceptAnyClients)
-	if !errors.Is(err, ErrCARotationBlocked) || !strings.Contains(err.Error(), "an older bridge") {
+	if !errors.Is(err, ErrCARotationBlocked) || !strings.Contains(err.Error(), "is no longer stored") {
 		t.Errorf("rollback: %v", err)
 	}
 	f.now = f.now.Add(agentCertificateTTL)

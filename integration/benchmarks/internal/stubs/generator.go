@@ -38,7 +38,7 @@ const (
 
 // Options are the settings of all agents of a generator.
 type Options struct {
-	// Fields is kubernetes.cacheFields. The default is that of a new installation.
+	// Fields is kubernetes.cacheFields. The default is reduced.
 	Fields      cachefields.Mode
 	Permissions testenv.Permissions
 	// WithoutReconnects lets sessions reach their real maximum age. By default, agents reconnect at the steady-state
