@@ -12,7 +12,7 @@ import (
 )
 
 func sendSelfCheck(s *Server, c *clouddriverv1.SelfCheck) {
-	s.recordReport(&clouddriverv1.GetStatusRequest{SelfCheck: c})
+	s.recordReport(&clouddriverv1.GetStatusRequest{Clouddriver: c.GetProcess(), SelfCheck: c})
 }
 
 func sendReads(s *Server, clouddriver string, unansweredLookups int64) {

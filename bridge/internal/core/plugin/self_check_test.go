@@ -13,15 +13,15 @@ import (
 func TestSelfCheck_KeepsWorstResultUntilItsClouddriverIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Server{}
-		verified := &clouddriverv1.SelfCheck{CommandsVerified: true, MysqlOnlySyntax: new(true)}
-		sendSelfCheck(s, &clouddriverv1.SelfCheck{})
+		verified := &clouddriverv1.SelfCheck{Process: "a", CommandsVerified: true, MysqlOnlySyntax: new(true)}
+		sendSelfCheck(s, &clouddriverv1.SelfCheck{Process: "b"})
 		sendSelfCheck(s, verified)
 		sendSelfCheck(s, nil)
 		if !s.SelfCheck().GetCommandsVerified() || !s.SelfCheck().GetMysqlOnlySyntax() {
 			t.Errorf("got %v, want a verified result", s.SelfCheck())
 		}
 
-		sendSelfCheck(s, &clouddriverv1.SelfCheck{Error: "bypassed"})
+		sendSelfCheck(s, &clouddriverv1.SelfCheck{Process: "b", Error: "bypassed"})
 		sendSelfCheck(s, verified)
 		time.Sleep(time.Hour)
 		if s.SelfCheck().GetError() != "bypassed" {
