@@ -12,7 +12,6 @@ import io.fairlead.clouddriver.core.base.RequestContext;
 import io.fairlead.clouddriver.core.client.BridgeClient;
 import io.fairlead.clouddriver.core.commands.AgentJobExecutor;
 import io.fairlead.clouddriver.core.commands.CommandResult;
-import io.fairlead.clouddriver.core.commands.TaskWarnings;
 import io.fairlead.clouddriver.optional.shared.Maps;
 import io.fairlead.clouddriver.optional.shared.UserAccess;
 import java.io.IOException;
