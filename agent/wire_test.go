@@ -161,7 +161,8 @@ func newClusterFixture(t *testing.T, name string) (p *clusterFixture, kubeconfig
 	return p, kubeconfig
 }
 
-// startAgent runs an agent with one account for the fixture's namespace, and connects it to bridge.
+// startAgent runs an agent with one account for the fixture's namespace, and connects it to bridge. The agent sends
+// whole manifests, which is the most that it can send.
 func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string,
 	bridge agentv1.AgentServiceServer) (*recordingProxy, *logbuffer.Buffer) {
 	t.Helper()
@@ -175,7 +176,7 @@ func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string,
 	proxy := startRecordingProxy(t, listener.Addr().String())
 	file := filepath.Join(t.TempDir(), "armory-agent.yml")
 	content := fmt.Sprintf(
-		"clouddriver: {grpc: %q, insecure: true, auth: {token: flt_test, plaintext: true}}\nserver: {host: 127.0.0.1, port: 0}\nkubernetes: {accounts: [{name: acct, kubeconfigFile: %q, namespaces: [%s]}]}\n",
+		"clouddriver: {grpc: %q, insecure: true, auth: {token: flt_test, plaintext: true}}\nserver: {host: 127.0.0.1, port: 0}\nkubernetes: {cacheFields: full, accounts: [{name: acct, kubeconfigFile: %q, namespaces: [%s]}]}\n",
 		proxy.listener.Addr().String(), kubeconfig, p.namespace)
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 		t.Fatal(err)

@@ -70,6 +70,8 @@ func upgradeAndRollBack(t *testing.T, clouddriver, database string) {
 	options := testenv.Options{
 		Database: database, Clouddriver: clouddriver, WithoutKubectl: clouddriver == testenv.NoClouddriver,
 		Cluster: testenv.EmbeddedCluster, Bridges: 2, AgentsPerCluster: 2, Programs: map[string]string{},
+		// Revisions are recognized by an annotation, which reduced rows lack.
+		ConfigureAgent: func(config map[string]any) { config["kubernetes"].(map[string]any)["cacheFields"] = "full" },
 	}
 	for _, program := range []string{testenv.BridgeProgram, testenv.AgentProgram} {
 		must.NoError(t, testenv.ReplaceSymlink(released[program], dir, program))
