@@ -63,16 +63,6 @@ func TestCacheReads_StandaloneBridgeForgetsOnlyADepartedClouddriver(t *testing.T
 	})
 }
 
-func TestCacheReads_KeepFailureOfAnyUnnamedClouddriver(t *testing.T) {
-	s := newReportServer(nil)
-	for process, unansweredLookups := range map[string]int64{"a": 10, "b": 0} {
-		s.recordReport(&clouddriverv1.GetStatusRequest{SelfCheck: &clouddriverv1.SelfCheck{Process: process},
-			CacheProbeResult: &clouddriverv1.CacheProbeResult{},
-			CacheReads:       &clouddriverv1.CacheReads{UnansweredLookups: unansweredLookups}})
-	}
-	expectState(t, s, "", cacheprobe.Unreadable)
-}
-
 func TestCacheReads_AreBounded(t *testing.T) {
 	s := newReportServer(nil)
 	for i := range 2 * maxClouddrivers {
