@@ -35,9 +35,9 @@ func (b *fakeBridge) Session(stream agentv1.AgentService_SessionServer) error {
 		switch f := frame.GetFrame().(type) {
 		case *linkv1.SessionUp_Hello:
 			send(&linkv1.SessionDown{
-				Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{Capability: uint32(link.Current), MaximumFrameBytes: link.MaxFrameBytes,
-
-					CatsFormat: cats.Format, Bridge: "greedy",
+				Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{Capability: uint32(link.Current),
+					MaximumFrameBytes: link.MaxFrameBytes,
+					CatsFormat:        cats.Format, Bridge: "greedy",
 					SessionSecret: "secret", HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: 1 << 30,
 					MaximumBodyBytes: b.maxBodyBytes}}})
 			for _, a := range f.Hello.GetAccounts() {

@@ -98,7 +98,9 @@ func (i *pipelineInstall) replacePlugin(t *testing.T, jar string) {
 	wait := map[string]any{"type": "wait", "waitTime": time.Hour.Seconds()}
 	id, err := i.orca.Start(ctx, i.app.App, "plugin", i.newDeployStage(), wait, i.newDeployStage())
 	must.NoError(t, err)
-	execution, err := i.orca.Wait(ctx, id, func(e *orca.Execution) bool { return e.Finished() || isRunning(e.Stage(1)) })
+	execution, err := i.orca.Wait(ctx, id, func(e *orca.Execution) bool {
+		return e.Finished() || isRunning(e.Stage(1))
+	})
 	must.NoError(t, err)
 
 	must.NoError(t, i.Restart(ctx, "clouddriver", 0, false))

@@ -16,8 +16,8 @@ type Request struct {
 	Mutation bool
 	// Deadline is when the operation times out, according to the bridge's clock.
 	Deadline time.Time
-	// AgentWaitTimeout is how long the operation may wait for a session that serves the account. If it is zero, the operation
-	// does not wait.
+	// AgentWaitTimeout is how long the operation may wait for a session that serves the account. If it is zero,
+	// the operation does not wait.
 	AgentWaitTimeout time.Duration
 	// Spread sends the operation to the session with the fewest operations. If Spread is false, sessions that were
 	// marked as preferred in Operations.Serve are chosen first.

@@ -123,8 +123,8 @@ func TestRetry_RollbackIncludesEarlierAttempts(t *testing.T) {
 	}
 }
 
-// addConvertedRollout stores a rollout that stopped after its first wave. Like those that the migration converts, it has
-// no recorded operations.
+// addConvertedRollout stores a rollout that stopped after its first wave. Like those that the migration converts, it
+// has no recorded operations.
 func (w *fixture) addConvertedRollout(verb string) {
 	const plan = `{"waves":[["shop-00"],["shop-01","shop-02"]],"outcomeCode":"MembersFailed",
 "rollout":{"started":1,"outcome":"stopped","members":[

@@ -138,8 +138,8 @@ func TestExtras_SurviveUntilAFileOmitsThem(t *testing.T) {
 		upgrade := run(t, run(t, options).upgradeOptions())
 		upgrade.expectNoReview()
 		_, d, bridge := upgrade.deploy()
-		for name, want := range map[string]string{"HTTPS_PROXY": "http://proxy:3128", "FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT": "5m",
-			"QUOTED": `a"b`, "SWITCH": "no"} {
+		for name, want := range map[string]string{"HTTPS_PROXY": "http://proxy:3128",
+			"FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT": "5m", "QUOTED": `a"b`, "SWITCH": "no"} {
 			expectEqual(t, name, spinnaker.LiteralEnvValue(bridge, name), want)
 		}
 		expectEqual(t, "memory", bridge.Resources.Limits.Memory().String(), memory)

@@ -124,7 +124,8 @@ exec 9>"$dir.lock"
 flock 9
 rm -rf "$dir/source"
 mkdir -p "$dir/source"
-tar -c --exclude=./.git --exclude=./bin --exclude=./dist --exclude=target --exclude=node_modules . | tar -x -C "$dir/source"
+tar -c --exclude=./.git --exclude=./bin --exclude=./dist --exclude=target --exclude=node_modules . |
+  tar -x -C "$dir/source"
 cd "$dir/source"
 export GOLANGCI_LINT_CACHE="$dir/cache" GOWORK="$PWD/testenv/lint.work"
 patterns="./... ./images/... ./integration/install/... ./integration/monitoring/..."

@@ -21,7 +21,8 @@ func (f *fixture) addGroup() {
 	plan, err := json.Marshal(map[string]any{"waves": [][]string{{"prod", "broken"}}, "rollout": rollout.State{
 		Outcome: rollout.Partial, StartedWaveCount: 1, Members: []rollout.Member{
 			{Name: "prod", Wave: 1, Phase: rollout.Applied, Changed: true},
-			{Name: "broken", Wave: 1, Phase: rollout.Failed, Changed: true, Problem: rollout.Problem{Reason: maliciousHTML}},
+			{Name: "broken", Wave: 1, Phase: rollout.Failed, Changed: true,
+				Problem: rollout.Problem{Reason: maliciousHTML}},
 		}}})
 	must.NoError(f.t, err)
 	f.db.Exec(f.t, `INSERT INTO fairlead_group_change (id, grp, verb, target, target_key, user, execution, bridge, owner,

@@ -127,7 +127,8 @@ func TestClusterBinding_PrefersClusterUID(t *testing.T) {
 			previous: []string{"host:https://y", "uid:1"}, rejected: true},
 		{name: "a definition for another cluster", cluster: []string{"ca:d1", "uid:5"}, dynamic: 1, rejected: true},
 		{name: "a definition for the cluster", cluster: []string{"host:https://y", "uid:1"}, dynamic: 2},
-		{name: "a later definition for another cluster", cluster: []string{"ca:d1", "uid:5"}, dynamic: 3, rejected: true},
+		{name: "a later definition for another cluster", cluster: []string{"ca:d1", "uid:5"}, dynamic: 3,
+			rejected: true},
 	} {
 		reason := declareProd(t, r, string(rune('a'+i)), &linkv1.Account{Cluster: c.cluster, FormerCluster: c.previous,
 			Dynamic: c.dynamic})

@@ -27,7 +27,8 @@ func TestLoad_RejectsRemovedNames(t *testing.T) {
 		"accounts: {groupBrake: 10}", "accounts: {requireMoveApproval: false}", "accounts: {requireNamedOwners: false}",
 		"operations: {absentWait: 1s}",
 	} {
-		if _, err := parseWithEnv(minimalConfig+setting, nil); err == nil || !strings.Contains(err.Error(), "unknown setting") {
+		_, err := parseWithEnv(minimalConfig+setting, nil)
+		if err == nil || !strings.Contains(err.Error(), "unknown setting") {
 			t.Errorf("%s: got the error %v", setting, err)
 		}
 	}

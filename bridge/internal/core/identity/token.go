@@ -25,7 +25,8 @@ const TokenPrefix = "flt_"
 const (
 	// userTokenPrefix starts the admin API tokens of the roles that see all accounts.
 	userTokenPrefix = "fla_"
-	// teamTokenPrefix starts the tokens of the team roles. A user cannot change the prefix, because the stored hash covers it.
+	// teamTokenPrefix starts the tokens of the team roles. A user cannot change the prefix, because the stored hash
+	// covers it.
 	teamTokenPrefix = "flu_"
 )
 

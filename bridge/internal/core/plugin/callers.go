@@ -64,7 +64,8 @@ func (c *CallTracker) Activity() Activity {
 // the secret.
 const rejectionTTL, minRejectionPeriod = 10 * time.Second, 3 * time.Second
 
-// recordRejection records that a call failed authentication or the version check. It ignores other programs, such as port scanners.
+// recordRejection records that a call failed authentication or the version check. It ignores other programs,
+// such as port scanners.
 func (c *CallTracker) recordRejection(userAgent string, err error) {
 	if !strings.HasPrefix(userAgent, userAgentPrefix) {
 		return

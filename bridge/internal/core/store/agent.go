@@ -29,8 +29,8 @@ type Agent struct {
 	DisconnectRequested bool
 	// DescriptionJSON is the agent's self-description (fairlead.link.v1.Agent as JSON).
 	DescriptionJSON string
-	// HasAgentRow is true if the session has a row in fairlead_agent, which a restore can remove. Without that row, only
-	// SessionID, BridgeName, Name, InstanceID, Version, Capability and ConnectedAt are set.
+	// HasAgentRow is true if the session has a row in fairlead_agent, which a restore can remove. Without that row,
+	// only SessionID, BridgeName, Name, InstanceID, Version, Capability and ConnectedAt are set.
 	HasAgentRow bool
 	// Accounts are the accounts that the session serves.
 	Accounts []string

@@ -7,8 +7,8 @@ import (
 )
 
 // The convert*.go files rewrite the rows that releases up to 0.5.0 stored. No other code knows those formats, or reads
-// a meaning from one of Fairlead's messages. Every step is idempotent, so an interrupted conversion starts over. Bridges
-// of 0.7.0 can run meanwhile, so an update names the value that it replaces.
+// a meaning from one of Fairlead's messages. Every step is idempotent, so an interrupted conversion starts over.
+// Bridges of 0.7.0 can run meanwhile, so an update names the value that it replaces.
 
 const (
 	// conversionVersion is the migration that records the end of the conversion.

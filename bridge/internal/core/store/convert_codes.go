@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file derives reason codes from the messages of 0.3.0 and earlier, which had none. The phrases are copies of those
-// messages, so they must not change when a current message is reworded.
+// This file derives reason codes from the messages of 0.3.0 and earlier, which had none. The phrases are copies of
+// those messages, so they must not change when a current message is reworded.
 
 // messagePattern recognizes the messages of one code. A message also has addresses and names, so each alternative of
 // a pattern contains a space, which those cannot contain.

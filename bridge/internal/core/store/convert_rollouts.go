@@ -87,7 +87,7 @@ func (s *Store) convertPlan(ctx context.Context, r *oldRollout) error {
 		if r.mayQuoteSecret {
 			r.Plan = "invalid"
 		}
-		return nil //nolint:nilerr // The journal reports an unreadable plan for that rollout alone.
+		return nil // The journal reports an unreadable plan for that rollout alone.
 	}
 	if message := plan.text("said"); r.mayQuoteSecret && message != "" {
 		plan["said"] = redact.RolloutError(message)

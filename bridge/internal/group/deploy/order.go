@@ -232,7 +232,7 @@ func (s sequencer) checkEarlierStages(ctx context.Context) (stop rollout.Problem
 	for _, row := range rows {
 		if isEarlier[row.ExecutionHeader] && rollout.Outcome(row.State).Succeeded() {
 			earlier = append(earlier, row)
-			// Without its rollout feature, the plugin has no task, and sends each command of a stage as a separate rollout.
+			// Without its rollout feature, the plugin has no task, and sends each command as a separate rollout.
 			isEarlier[row.ExecutionHeader] = row.TaskID == "" || !strings.Contains(row.ExecutionHeader, ":")
 		}
 	}

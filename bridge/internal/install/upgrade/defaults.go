@@ -57,7 +57,8 @@ func checkDefaults(ctx context.Context, s *store.Store, cfg *config.Config, grou
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(findings, checkMoves(accounts), checkFailAfter(cfg, accounts), checkTokens(tokens, accounts)), nil
+	return slices.Concat(findings, checkMoves(accounts), checkFailAfter(cfg, accounts),
+		checkTokens(tokens, accounts)), nil
 }
 
 // loadAccounts returns the accounts sorted by name.

@@ -59,7 +59,8 @@ func TestChecks_RejectPeersBeforeThePreviousRelease(t *testing.T) {
 	running := []store.RunningProcess{
 		{Name: "old", Version: "v0.6.0", Capability: 6}, {Name: "previous", Version: "v0.7.0", Capability: 6},
 	}
-	for peer, findings := range map[string][]doctor.Finding{"bridge": checkBridges(running), "agent": checkAgents(running)} {
+	byPeer := map[string][]doctor.Finding{"bridge": checkBridges(running), "agent": checkAgents(running)}
+	for peer, findings := range byPeer {
 		if len(findings) != 2 || findings[0].Level != doctor.Fault || !strings.Contains(findings[0].Text, peer+" old") {
 			t.Errorf("%s: got the findings %v", peer, findings)
 		}

@@ -26,7 +26,8 @@ func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
 		{"delete of that version", replicaSet, "eu", "delete", "replicaset/shop/web-v003", 2, true},
 		{"delete of another version", replicaSet, "eu", "delete", "replicaset/shop/web-v001", 2, false},
 	} {
-		got := unresolvedRollouts([]store.RolloutSummary{{Group: "eu", Verb: "deploy", TargetKey: c.halted, StartedAt: 1}},
+		got := unresolvedRollouts(
+			[]store.RolloutSummary{{Group: "eu", Verb: "deploy", TargetKey: c.halted, StartedAt: 1}},
 			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, TargetKey: c.target, StartedAt: c.startedAt}})
 		if resolved := len(got) == 0; resolved != c.resolved {
 			t.Errorf("%s: resolved = %t, want %t", c.name, resolved, c.resolved)
