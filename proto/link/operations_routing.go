@@ -109,6 +109,14 @@ func (o *Operations) Drain(now time.Time, session string) {
 	}
 }
 
+// EndSessionWaits ends the operations that wait for a session, now or after their session has stopped taking them.
+func (o *Operations) EndSessionWaits(now time.Time) {
+	for _, op := range o.operationList {
+		op.sessionWaitDeadline = now
+	}
+	o.Tick(now)
+}
+
 // Returned records that another bridge, which relays operations to the agent, did not forward an operation's Start
 // frame. The session argument identifies that relay. The operation reverts to the state that it had before the frame
 // was sent, and the relay gets no new operations.

@@ -52,7 +52,7 @@ func (c *Core) serveAgents(ctx context.Context, drainPlugin func()) error {
 	c.Log.Info("draining: redirecting agents and waiting for running operations", "within", drainTimeout)
 	drainCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
-	c.Runner.Router.StartDrain()
+	c.Runner.Router.StartDrain(len(c.Directory.OtherBridges()) > 0)
 	var pluginDrained sync.WaitGroup
 	pluginDrained.Go(drainPlugin)
 	c.RestoreDetector.Advance(drainCtx) // Agents keep this mark while no bridge runs.

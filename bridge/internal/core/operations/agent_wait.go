@@ -23,13 +23,23 @@ func IsAgentExpected(err error) bool {
 
 // StartDrain makes every wait for an agent end before the bridge exits. Otherwise, the caller would lose its
 // connection, and could not know that its operation was never started.
-func (r *Router) StartDrain() { r.drainStartedAt.Store(new(time.Now())) }
+//
+// Without another bridge, no agent can return before this one has restarted. A wait would only delay that restart,
+// and use up the time for which callers wait for a bridge.
+func (r *Router) StartDrain(hasOtherBridges bool) {
+	if hasOtherBridges {
+		r.waitsEndAt.Store(new(time.Now().Add(maxReconnectTimeout)))
+		return
+	}
+	r.waitsEndAt.Store(new(time.Now()))
+	r.updateTracker(r.operationTracker.EndSessionWaits)
+}
 
 // reconnectTimeout returns how long an operation that starts now waits in the router for an agent.
 func (r *Router) reconnectTimeout(caller call.Caller, account accounts.Account, isMutation bool) time.Duration {
 	limit := min(maxReconnectTimeout, r.cfg.AgentWaitTimeout)
-	if drainStartedAt := r.drainStartedAt.Load(); drainStartedAt != nil {
-		limit = max(limit-time.Since(*drainStartedAt), 0)
+	if endAt := r.waitsEndAt.Load(); endAt != nil {
+		limit = min(limit, max(time.Until(*endAt), 0))
 	}
 	if isMutation || account.IsConnected() {
 		return limit

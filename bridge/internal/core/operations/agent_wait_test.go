@@ -1,12 +1,16 @@
 package operations
 
 import (
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/core/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/core/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/core/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestRouter_WaitsOnlyForAReconnectAndExpectsARecentAgent(t *testing.T) {
@@ -51,7 +55,7 @@ func TestRouter_WaitsOnlyForAReconnectAndExpectsARecentAgent(t *testing.T) {
 func TestRouter_EndsWaitsForAnAgentBeforeTheBridgeExits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &Router{cfg: Config{AgentWaitTimeout: 5 * time.Minute}, startedAt: time.Now()}
-		r.StartDrain()
+		r.StartDrain(true)
 
 		for _, want := range []time.Duration{5 * time.Second, 0} {
 			time.Sleep(10 * time.Second)
@@ -60,4 +64,25 @@ func TestRouter_EndsWaitsForAnAgentBeforeTheBridgeExits(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRouter_EndsWaitsImmediatelyIfTheOnlyBridgeDrains(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, storetest.Migrated(t), time.Hour)
+	agent := w.connect("s", "i", "a")
+	w.Drain("s")
+	op := &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: "pod", Name: "web"}}}
+	before := w.runAsync(t.Context(), "a", op, asMutation, io.Discard)
+
+	w.StartDrain(false)
+	after := w.runAsync(t.Context(), "a", op, asMutation, io.Discard)
+
+	for _, ended := range []<-chan runResult{before, after} {
+		if err := must.Receive(t, maxReconnectTimeout/2, "the outcome", ended).err; !IsAgentExpected(err) {
+			t.Errorf("got %v, want an operation that the caller can send again", err)
+		}
+	}
+	if frame := agent.NextFrame(); frame != nil {
+		t.Errorf("the agent got %v", frame)
+	}
 }

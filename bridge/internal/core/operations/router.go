@@ -97,8 +97,8 @@ type Router struct {
 	peerLookupNeeded chan struct{}
 	writes           writeCounters
 	startedAt        time.Time
-	// drainStartedAt is nil until the bridge starts to shut down.
-	drainStartedAt atomic.Pointer[time.Time]
+	// waitsEndAt is nil until the bridge starts to shut down.
+	waitsEndAt atomic.Pointer[time.Time]
 
 	mu               sync.Mutex
 	operationTracker *link.Operations
