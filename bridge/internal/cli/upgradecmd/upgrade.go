@@ -4,6 +4,7 @@ package upgradecmd
 import (
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,7 +43,8 @@ both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
 }
 
 func checkUpgrade(o *cmdutil.Options, c *cobra.Command, file string) error {
-	findings, err := upgrade.Check(c.Context(), file, o.Env.Lookup)
+	environ := os.Environ() // Env cannot list its variables. The check reads only their names.
+	findings, err := upgrade.Check(c.Context(), file, o.Env.Lookup, environ)
 	if err != nil {
 		return err
 	}

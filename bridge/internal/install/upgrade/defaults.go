@@ -48,7 +48,7 @@ func checkDefaults(ctx context.Context, s *store.Store, cfg *config.Config, grou
 	if err != nil {
 		return nil, err
 	}
-	findings := slices.Concat(checkOwners(groups, owners), checkCacheFields(accounts))
+	findings := slices.Concat(checkOwners(cfg, groups, owners), checkCacheFields(accounts))
 	if !slices.Contains(pendingMigrations, firstMigration) {
 		return findings, nil
 	}
@@ -111,16 +111,21 @@ func namesOf(accounts []account, matches func(account) bool) string {
 }
 
 // checkOwners reports the groups whose rollouts upgraded bridges reject.
-func checkOwners(groups []groupspec.Spec, owners []groupspec.Owner) (findings []doctor.Finding) {
+func checkOwners(cfg *config.Config, groups []groupspec.Spec, owners []groupspec.Owner) (findings []doctor.Finding) {
 	slices.SortFunc(owners, func(a, b groupspec.Owner) int { return strings.Compare(a.Identity, b.Identity) })
 	for _, g := range groups {
 		exposure := registry.Exposure{Group: g.Name, Unnamed: g.UnnamedOwners(owners)}
 		if len(exposure.Unnamed) == 0 {
 			continue
 		}
-		findings = append(findings, doctor.Finding{Check: "groups", Level: doctor.Fault, Code: reasoncode.UnnamedOwners,
+		f := doctor.Finding{Check: "groups", Level: doctor.Fault, Code: reasoncode.UnnamedOwners,
 			Text: "this version rejects the rollouts of " + exposure.String(),
-			Fix:  registry.ExposureFix, Command: exposure.Command()})
+			Fix:  registry.ExposureFix, Command: exposure.Command()}
+		if slices.ContainsFunc(cfg.Accounts.Groups, func(other groupspec.Spec) bool { return other.Name == g.Name }) {
+			f.Fix += ", in accounts.groups of the bridge configuration"
+			f.Command = ""
+		}
+		findings = append(findings, f)
 	}
 	return findings
 }

@@ -1,6 +1,9 @@
 package upgrade
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,5 +67,31 @@ func TestChecks_RejectPeersBeforeThePreviousRelease(t *testing.T) {
 		if len(findings) != 2 || findings[0].Level != doctor.Fault || !strings.Contains(findings[0].Text, peer+" old") {
 			t.Errorf("%s: got the findings %v", peer, findings)
 		}
+	}
+}
+
+func TestCheck_NamesEachRemovedSettingAndVariable(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
+	must.NoError(t, os.WriteFile(file, []byte("accounts: {groupBrake: 10, maximumOfIdentity: 5}"), 0o600))
+
+	findings, err := Check(t.Context(), file, func(string) (string, bool) { return "", false },
+		[]string{"FAIRLEAD_OPERATIONS_ABSENT_WAIT=10s"})
+	must.NoError(t, err)
+
+	want := []string{"groupBrake", "maximumOfIdentity", "FAIRLEAD_OPERATIONS_ABSENT_WAIT", "are checked after"}
+	hasPart := func(f doctor.Finding, part string) bool { return strings.Contains(f.Text, part) }
+	if !slices.EqualFunc(findings, want, hasPart) {
+		t.Errorf("got the findings %v", findings)
+	}
+}
+
+func TestCheckOwners_SuggestsNoCommandForConfiguredGroup(t *testing.T) {
+	cfg := &config.Config{}
+	cfg.Accounts.Groups = []groupspec.Spec{{Name: "open", Accounts: []string{"*"}, Zones: []string{"eu"}}}
+	owners := []groupspec.Owner{{Identity: "a", Patterns: []string{"a-*"}}, {Identity: "b", Patterns: []string{"b-*"}}}
+
+	findings := checkOwners(cfg, cfg.Accounts.Groups, owners)
+	if len(findings) != 1 || findings[0].Command != "" || !strings.Contains(findings[0].Fix, "accounts.groups") {
+		t.Errorf("got the findings %v", findings)
 	}
 }

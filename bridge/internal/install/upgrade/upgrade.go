@@ -19,11 +19,15 @@ import (
 )
 
 // Check inspects a bridge configuration and its database, and returns the findings. It writes nothing.
-func Check(ctx context.Context, file string, lookupEnv func(string) (string, bool)) ([]doctor.Finding, error) {
-	findings := []doctor.Finding{checkConfig(file, lookupEnv)}
+// environ has the format of os.Environ.
+func Check(ctx context.Context, file string, lookupEnv func(string) (string, bool),
+	environ []string) ([]doctor.Finding, error) {
+	findings := append(checkConfig(file, lookupEnv), checkVariables(environ)...)
 	cfg, err := config.LoadDatabase(file, lookupEnv)
 	if err != nil {
-		return findings, nil //nolint:nilerr // it is the fault that was found
+		skipped := doctor.Finding{Check: "tables", Level: doctor.Skipped,
+			Text: "the database, accounts and groups are checked after the configuration is valid"}
+		return append(findings, skipped), nil //nolint:nilerr // A finding describes the error.
 	}
 	s, err := store.Open(store.Options{
 		DSN:            cfg.Database.DSN,
@@ -44,30 +48,47 @@ func Check(ctx context.Context, file string, lookupEnv func(string) (string, boo
 	return append(findings, databaseFindings...), errors.Join(err, s.Close())
 }
 
-func checkConfig(file string, lookupEnv func(string) (string, bool)) doctor.Finding {
+// removedNamesFix is the advice for a setting or a variable that this version does not know.
+const removedNamesFix = `if it was renamed, use the name under "Removed names" in CHANGELOG.md`
+
+func checkConfig(file string, lookupEnv func(string) (string, bool)) []doctor.Finding {
 	cfg, err := config.Load(file, lookupEnv)
 	if err != nil {
-		return doctor.Finding{
-			Check: "configuration",
-			Level: doctor.Fault,
-			Code:  reasoncode.InvalidConfiguration,
-			Text:  "this version cannot start with the current configuration: " + err.Error(),
-			Fix:   "correct the configuration before you upgrade (see docs/reference/bridge-configuration.md)",
-		}
+		return describeConfigProblems(file, lookupEnv, err)
 	}
+	valid := doctor.Finding{Check: "configuration", Level: doctor.OK,
+		Text: "the configuration is valid for this version"}
 	if len(cfg.Notes) > 0 {
-		return doctor.Finding{
-			Check: "configuration",
-			Level: doctor.Warning,
-			Code:  reasoncode.Outdated,
-			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, ". "),
+		valid.Level, valid.Code = doctor.Warning, reasoncode.Outdated
+		valid.Text += ", with warnings: " + strings.Join(cfg.Notes, ". ")
+	}
+	return []doctor.Finding{valid}
+}
+
+// describeConfigProblems returns a finding for each problem of a configuration that has failed to load with err.
+func describeConfigProblems(file string, lookupEnv func(string) (string, bool), err error) (findings []doctor.Finding) {
+	problems := []error{err}
+	if file != "" {
+		if found := config.Check(file, lookupEnv).Problems; len(found) > 0 {
+			problems = found
 		}
 	}
-	return doctor.Finding{
-		Check: "configuration",
-		Level: doctor.OK,
-		Text:  "the configuration is valid for this version",
+	for _, problem := range problems {
+		findings = append(findings, doctor.Finding{Check: "configuration", Level: doctor.Fault,
+			Code: reasoncode.InvalidConfiguration,
+			Text: "this version cannot start with the current configuration: " + problem.Error(),
+			Fix:  "correct it before you upgrade (see docs/reference/bridge-configuration.md); " + removedNamesFix})
 	}
+	return findings
+}
+
+// checkVariables reports the environment variables that look like settings, and that this version ignores.
+func checkVariables(environ []string) (findings []doctor.Finding) {
+	for _, warning := range config.VariableWarnings(environ) {
+		findings = append(findings, doctor.Finding{Check: "configuration", Level: doctor.Warning,
+			Code: reasoncode.Outdated, Text: warning, Fix: removedNamesFix})
+	}
+	return findings
 }
 
 func checkDatabase(ctx context.Context, s *store.Store, cfg *config.Config) (findings []doctor.Finding, err error) {
