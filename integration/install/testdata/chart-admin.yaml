@@ -42,6 +42,7 @@ data:
       accounts:
       - name: prod-eu
         serviceAccount: true
+      cacheFields: reduced
     logging:
       format: json
     prometheus:

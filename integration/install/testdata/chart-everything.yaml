@@ -97,6 +97,7 @@ data:
         namespaces:
         - a
         - b
+      cacheFields: reduced
       serverSideApply:
         enabled: always
     logging:

@@ -42,6 +42,7 @@ data:
       accounts:
       - kubeconfigFile: /kubeconfigfiles/prod-us
         name: prod-us
+      cacheFields: reduced
     logging:
       format: json
     prometheus:

@@ -66,6 +66,7 @@ data:
         - pay
         onlyNamespacedResources: true
         serviceAccount: true
+      cacheFields: reduced
     logging:
       format: json
     prometheus:

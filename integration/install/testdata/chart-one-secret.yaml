@@ -45,6 +45,7 @@ data:
       - context: ap
         kubeconfigFile: /kubeconfigfiles/prod-ap
         name: prod-ap
+      cacheFields: reduced
     logging:
       format: json
     prometheus:
