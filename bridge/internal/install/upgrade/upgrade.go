@@ -77,7 +77,7 @@ func describeConfigProblems(file string, lookupEnv func(string) (string, bool), 
 		findings = append(findings, doctor.Finding{Check: "configuration", Level: doctor.Fault,
 			Code: reasoncode.InvalidConfiguration,
 			Text: "this version cannot start with the current configuration: " + problem.Error(),
-			Fix:  "correct it before you upgrade (see docs/reference/bridge-configuration.md); " + removedNamesFix})
+			Fix:  "correct it before you upgrade (see docs/reference/bridge-configuration.md), and " + removedNamesFix})
 	}
 	return findings
 }
