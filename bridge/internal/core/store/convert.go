@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The convert*.go files rewrite the rows that releases up to 0.5.0 stored. No other code knows those formats, or reads
-// a meaning from one of Fairlead's messages. Every step is idempotent, so an interrupted conversion starts over.
+// The convert*.go files rewrite the rows that releases up to 0.5.0 stored, so that no other code has to derive a
+// meaning from one of Fairlead's messages. Every step is idempotent, so an interrupted conversion starts over.
 // Bridges of 0.7.0 can run meanwhile, so an update names the value that it replaces.
 
 const (

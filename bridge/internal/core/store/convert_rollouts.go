@@ -123,7 +123,10 @@ func addReasonCodes(state jsonObject, isUnfinished bool) {
 	for _, item := range state.list("members") {
 		member, _ := item.(map[string]any)
 		code := missingCode(member, memberPatterns)
-		if code == reasoncode.FailedEarlier || (code != "" && isUnfinished) {
+		if code == "" {
+			continue
+		}
+		if isUnfinished || code == reasoncode.FailedEarlier {
 			member["reasonCode"] = code
 		}
 	}
